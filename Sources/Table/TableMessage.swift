@@ -11,14 +11,16 @@ enum TableMessage: Sendable {
     case digest(TableDigest)
     /// Replies to `digest` that the causal contexts are equal.
     case same(context: UInt64)
-    /// One fingerprint per bucket (range of dots) of a dot set that is too large for one `DotPage`.
+    /// Summarizes a dot set that is too large for one `DotPage`, with one fingerprint per bucket
+    /// (range of dots).
     case buckets(TableSet, [UInt64])
     /// Requests the records that the sender lacks, by listing part of its causal context.
     ///
     /// If `wantsReply`, the receiver also replies with its own context.
     case context(DotPage, wantsReply: Bool)
-    /// The records that the receiver lacks, and the dots that no record has any more (`voids`). If
-    /// `isMore`, the receiver asks again once these are on its disk.
+    /// The records that the receiver lacks; `voids` lists dots that no longer occur in any record.
+    ///
+    /// If `isMore`, the receiver requests the rest once these records are on its disk.
     case records(TableDeltas, voids: [VoidDots], isMore: Bool)
     /// The submission dots of collected tasks; `wantsReply` requests the receiver's.
     case collected(DotPage, wantsReply: Bool)
@@ -30,7 +32,7 @@ enum TableMessage: Sendable {
 
     /// The most tasks in one `lacking` message.
     static let lackingMax = 4_096
-    /// An interval of one origin's obsolete dots, which no record has any more.
+    /// A range of dots from one boot ID that no longer occur in any record.
     typealias VoidDots = (origin: UInt64, interval: ClosedRange<UInt64>)
 
     /// The first byte of an encoded push.
@@ -69,8 +71,8 @@ struct DotPage: Hashable, Sendable {
 
 /// A message's decoded deltas, and the number that could not be decoded.
 ///
-/// An unreadable delta does not fail the message. Its dots are not recorded, so peers resend it
-/// until a version that can read it runs here.
+/// An unreadable delta does not invalidate the message. Its dots are not recorded, so peers keep
+/// resending it until this node is upgraded and can read it.
 struct TableDeltas: Sendable {
     var readable: [TaskDelta]
     var unreadableCount = 0
@@ -232,7 +234,9 @@ extension DotPage: WireCodable {
 }
 
 extension ByteWriter {
-    /// Writes a set of dots by ascending origin, each bound as an offset from the previous one.
+    /// Encodes a set of dots as intervals, grouped by boot ID in ascending order.
+    ///
+    /// Each interval bound is written as an offset from the previous bound.
     package mutating func dots(_ set: DotSet) {
         list(set.origins) { writer, origin in
             writer.fixed64(origin)

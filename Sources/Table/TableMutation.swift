@@ -2,8 +2,8 @@ import Model
 
 /// Known bugs of this and other replicated tables; tests enable them and must catch them.
 package enum TableMutation: String, MutationSwitch {
-    /// A context marks all dots below its highest as seen, though a message was truncated or lost
-    /// (delta_crdt_ex#65).
+    /// A causal context counts every dot below its highest dot as seen, even those of a truncated
+    /// or lost message (delta_crdt_ex#65).
     case claimsBelowHighest
     /// A record that a peer lacks is treated as deleted (akka.net#8219).
     case readsAbsenceAsRemoval
@@ -25,7 +25,8 @@ package enum TableMutation: String, MutationSwitch {
     case collectsNeededParents
     /// Collecting an array leaves its result pages and failed chunks in the table.
     case keepsPartsOfCollectedArrays
-    /// When one close skipped several scheduled runs, only the first is marked as collected.
+    /// When a record that stands for several skipped runs of a schedule is collected, only the
+    /// first run is marked as collected.
     case forgetsSkippedRuns
     /// A task is collected like any other although nobody has fetched its results.
     case collectsUnfetchedTasks

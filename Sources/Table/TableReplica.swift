@@ -1,7 +1,8 @@
 import CRDT
 package import Model
 
-/// One node's copy of the task table; routes between its storage, eager push and repair.
+/// One node's copy of the task table; it routes events to the table's storage, eager push and
+/// anti-entropy.
 ///
 /// Causal contexts serve only to avoid resending, never to infer deletions. Comparing record
 /// fingerprints finds any remaining differences. A dot enters the context once its change is on
@@ -96,7 +97,8 @@ package struct TableReplica: Sendable {
             repair.compared(digest, with: peer, isAnswer: isAnswer, table, &io)
         case .peers(let peers):
             let present = Set(peers)
-            // Restart the handover: the lost peer may have had a task's only other copy.
+            // If a peer is lost while this node is leaving, check again that peers have all its
+            // tasks: that peer may have had a task's only other copy.
             if isHandingOver, !io.peers.allSatisfy(present.contains) { route(.handOver, at: now) }
             io.peers = peers.sorted()
             repair.keep(present)
@@ -132,7 +134,8 @@ package struct TableReplica: Sendable {
             if !taken.unplaced.isEmpty {
                 io.send(.lacking(Array(taken.unplaced.prefix(TableMessage.lackingMax))), to: sender)
             }
-            // A leaving node must not acknowledge: its disk does not count as a copy.
+            // A leaving node must not acknowledge a peer's push, since its disk does not count as a
+            // copy.
             guard ack != 0, taken.isComplete, !isHandingOver,
                 table.writes.next.acks.count < TableWrites.acksMax
             else { break }

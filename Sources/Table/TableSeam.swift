@@ -28,7 +28,7 @@ package enum TableEvent: Sendable {
     indirect case writeKeptFolder(TaskID, KeptFolders.Entry)
     /// Mark results as fetched, discarded, outdated or removed.
     indirect case markResults(ResultMarking, wall: WallTime)
-    /// Add the results of an array's closed chunks to its summary and pages.
+    /// Fold the results of an array's closed chunks into the array's summary and result pages.
     case fold(TaskID)
     /// Create a scheduled run's record, or pause or resume a schedule.
     indirect case schedule(ScheduleWrite)
@@ -120,9 +120,9 @@ package struct TableConfiguration: Hashable, Sendable {
 
     /// How often to compare record fingerprints with a random peer, even if causal contexts match.
     package var rangesInterval: Duration = .seconds(30)
-    /// How long a lagging peer may persist nothing before collection stops waiting for it.
+    /// How long garbage collection waits for a lagging peer that writes nothing to its disk.
     ///
-    /// It is far longer than any two nodes go without comparing tables, even among 1,000 nodes.
+    /// Any two nodes compare their tables far more often than this, even among 1,000 nodes.
     package static let stallWait: Duration = .seconds(3_600)
     /// The most tasks in the table: submissions are refused at this count, and tasks from peers at
     /// 25% above it.
@@ -130,8 +130,8 @@ package struct TableConfiguration: Hashable, Sendable {
     /// The most intervals in the causal context, and in the set of collected dots.
     ///
     /// Each daemon start adds one interval, and gaps close over time, so only forged dots reach the
-    /// limit. A full context omits dots, which peers then resend; a full collected set stops
-    /// collection.
+    /// limit. At the limit, the context leaves dots unrecorded, so peers resend those changes; a
+    /// full set of collected dots stops garbage collection.
     package var intervalsMax = 1 << 20
 
     /// With up to this many peers, a change is pushed to all directly; with more, it is relayed.
@@ -155,7 +155,7 @@ package struct TableConfiguration: Hashable, Sendable {
     static let acksMax = 16_384
     /// The most submissions that are pushed again at once.
     static let resentAtOnceMax = 4_096
-    /// How many spare peers also get a submission, in case some have just failed.
+    /// How many more peers than required get a copy of a submission, in case some have just failed.
     static let copiesToSpare = 3
     /// The byte budget per `resendInterval` for extra copies of submissions, across all peers.
     ///
@@ -164,7 +164,8 @@ package struct TableConfiguration: Hashable, Sendable {
     /// The largest payload that is sent as one datagram.
     static let datagramSizeBytesMax = 1_100
 
-    /// Dummy bytes that upgrade simulations add to submissions as a later version's fields.
+    /// Dummy bytes that upgrade simulations add to submissions, to mimic fields from a later
+    /// release.
     package var newerFields: [UInt8] = []
     /// A deliberate bug that tests must detect.
     package var mutation: TableMutation?

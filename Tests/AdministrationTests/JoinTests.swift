@@ -14,7 +14,8 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// A joiner is a member at once, but the join request is answered only once that is on disk.
+/// A joiner becomes a member at once, but its join request is answered only when the membership is
+/// on its disk.
 @Suite struct JoinTests {
     @Test func `a join is confirmed only once it is on disk`() throws {
         var pair = try JoiningPair()
@@ -76,7 +77,8 @@ import Testing
         if case .refused(let refused)? = pair.answer { refusal = refused.message }
         let isRefused = refusal?.hasPrefix("node node0 is the lock's only voter") == true
         #expect(isRefused == isPermanentNonVoter)
-        // If the second node may vote, the eviction is answered only once that node is a voter.
+        // Unless the second node is a permanent non-voter, the reply to the eviction waits until
+        // that node has become a voter.
         #expect((pair.answer == nil) != isPermanentNonVoter)
     }
 

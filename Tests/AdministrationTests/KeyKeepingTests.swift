@@ -27,7 +27,8 @@ import Testing
             return
         }
         #expect(rig.keysKept.isEmpty, "a start under it would be somebody else")
-        // A repeated request gets the same key from the driver, and that key is still not saved.
+        // On a repeated rotation request the driver supplies the same new key, which the node must
+        // still not save.
         let early = rig.ask(.rotateKey(Self.next))
         #expect(rig.refusal(of: early)?.code == .unavailable)
 

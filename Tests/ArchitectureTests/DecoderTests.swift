@@ -57,7 +57,7 @@ import Testing
         // Fuzzed as a whole, by the decoder `Runner.SeccompProfile`.
         "SeccompDocument", "SeccompDocument.Rule", "SeccompDocument.Scope",
         "OCIConfiguration.ArgumentCondition",
-        // Only the client and its own agent, copied to the user's host, exchange these types.
+        // These types pass only between the client and the agent that it copies to the user's host.
         "BuildStamp", "HostRequest", "HostEntry", "HostReply", "HostReport",
     ]
 
@@ -71,8 +71,8 @@ import Testing
         "Client/InstallRecords": "",
         "Client/JobLink": "",
         "Client/Login": "",
-        // `ResultFile` reads the user's own results, partly through Foundation. `ResultFileTests`
-        // feeds random text to its own parsing code.
+        // `ResultFile` reads only the user's own results. The parsing that it does not leave to
+        // Foundation is tested with random text in `ResultFileTests`.
         "Client/ResultFile": "",
         "Client/StoredCredentials": "",
         "Client/TaskRoutes": "ControlAPI.EventLines",
@@ -131,7 +131,8 @@ import Testing
 
     /// The qualified names of the decodable types in a file.
     ///
-    /// Enumerations with raw values are left out: they are decoded with their container.
+    /// Enumerations with raw values are left out, since they are decoded as part of the type that
+    /// contains them.
     private static func readables(in lines: [String]) -> [String] {
         var names: [String] = []
         var outer = ""

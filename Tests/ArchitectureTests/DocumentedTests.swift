@@ -24,7 +24,7 @@ import Testing
         #expect(names.map { "\($0.suite) \($0.name)" } == ["ATests one", "ATests two"])
     }
 
-    /// The test names that a text cites, each after its suite's name.
+    /// The tests that a text cites; a citation is a suite's name followed by quoted test names.
     private static func names(in text: String) -> [(suite: String, name: String)] {
         let line = text.replacing("\n", with: " ")
         return line.matches(of: /`(\w+Tests)`((?:,\s*"[^"]+")+)/).flatMap { match in

@@ -1,6 +1,7 @@
 import Testing
 
-/// Checks that mutations are tested only through `isOn`, which disables them in shipped programs.
+/// Checks that code branches on a mutation only through `isOn`, which is always false in shipped
+/// programs.
 @Suite struct MutationPredicateTests {
     @Test func `every branch for a mutation goes through the one predicate`() {
         let comparison = /[mM]utation\??\s*[!=]=\s*\.|(switch|case .* =) [\w.]*[mM]utation\b/

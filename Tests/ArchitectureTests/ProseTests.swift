@@ -6,7 +6,8 @@ import Testing
     /// The only folder that may parse message text, for compatibility with released versions.
     private static let readers = "Sources/Model/Compatibility/"
 
-    /// Substrings that select the lines worth matching, because regular expressions are slow.
+    /// A prefilter for the slow regular expressions: only lines with one of these substrings are
+    /// matched.
     private static let starts = ["eason", "message"].flatMap { name in
         [".", "?.", " ==", " !="].map { name + $0 }
     }

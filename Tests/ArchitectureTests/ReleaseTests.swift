@@ -1,7 +1,8 @@
 import Foundation
 import Testing
 
-/// A release has one version, and builds from the libraries that it was tested with.
+/// Checks that a release states the same version everywhere, and pins its dependencies to the
+/// tested versions.
 @Suite struct ReleaseTests {
     @Test(arguments: ["Package.swift", "Fuzzing/Package.swift"])
     func `every direct dependency has an exact version`(manifest: String) throws {

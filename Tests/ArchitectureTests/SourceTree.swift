@@ -35,7 +35,9 @@ struct SourceFile: Sendable, CustomTestStringConvertible {
 
 /// The repository's Swift sources, read once.
 enum SourceTree {
-    /// The repository's root; symlinks are resolved, because scripts compile this file through one.
+    /// The repository's root.
+    ///
+    /// Scripts compile this file through a symlink, so its path is resolved first.
     static let root = URL(fileURLWithPath: #filePath).resolvingSymlinksInPath()
         .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
 

@@ -103,8 +103,8 @@ import Testing
                 let expected = left.contains(dot) && !right.contains(dot)
                 #expect(difference.contains(dot) == expected, "seed \(seed), \(dot)")
             }
-            // Joining the difference into `right` gives the union, and the difference's adjacent
-            // intervals are merged.
+            // The difference joined with `right` must equal `left` joined with `right`. The
+            // difference must also have no adjacent intervals.
             var union = right
             union.join(difference)
             var whole = right

@@ -128,7 +128,8 @@ import Testing
                 let head = String(buffer: try #require(try await reader.next())).prefix(1_000)
                 #expect(head.contains("content-security-policy: sandbox"))
                 #expect(!head.contains("set-cookie") && !head.contains("access-control"))
-                // Wait until the node stops sending. Without back-pressure, it would pass 256 MiB.
+                // Wait until the node stops sending. Without back-pressure, it would send more than
+                // 256 MiB.
                 var (before, sent) = (-1, 0)
                 while sent != before, sent < 256 << 20 {
                     try await Task.sleep(for: .milliseconds(300))

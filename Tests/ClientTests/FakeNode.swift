@@ -29,7 +29,7 @@ final class FakeNode: Sendable {
         case begun(String)
         /// Sends the start of a body, then closes the connection.
         case broken(String)
-        /// Status 200 with these headers, and a body without end, sent as fast as it is read.
+        /// Status 200 with these headers and an endless body, sent as fast as the client reads.
         case endless(HTTPHeaders)
         /// No reply; the connection stays open.
         case silence

@@ -18,14 +18,16 @@ import Testing
         deinit { try? FileManager.default.removeItem(atPath: path) }
 
         func write(_ text: String, to file: String) throws {
-            // Write from a subprocess: another test's child could inherit our descriptor, and a
-            // file that is open for writing cannot be executed.
+            // Write the file from a subprocess. If this process wrote it, another test's child
+            // could inherit the descriptor, and a file that is open for writing cannot be executed.
             let script = #"printf %s "$0" | install -D -m 700 /dev/stdin "$1""#
             try #require(
                 Programs.run("/bin/sh", ["-c", script, text, "\(path)/\(file)"]).code == 0)
         }
 
-        /// The credentials and warnings for an image; `variables` are paths below the home.
+        /// Looks up the stored credentials for an image, and returns them with any warnings.
+        ///
+        /// `variables` sets environment variables to paths relative to the home folder.
         func find(
             _ image: String, at registry: String = "r.example",
             with variables: [String: String] = [:]

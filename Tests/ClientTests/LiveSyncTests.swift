@@ -66,8 +66,8 @@ import TreeFixtures
         return task
     }
 
-    /// Runs `body` with live sync and one checkpoint per text, each holding that text in the file
-    /// `nb`.
+    /// Runs `body` with a `LiveSync` and one checkpoint for each of `texts`, whose file `nb`
+    /// contains that text.
     private func withLiveSync(
         saving texts: [String],
         _ body: (LiveSync, ScratchFolder, [CheckpointView]) async throws -> Void

@@ -146,8 +146,8 @@ import Testing
         input.read([1, 2, 3])
         input.connected(at: 2)
         #expect(input.bytes == [3] && input.place == 2 && input.loss == nil)
-        // A restarted daemon reports offset 0. Terminal input continues, but piped input counts as
-        // lost.
+        // A restarted daemon reports that it has received no input (offset 0). Input from a
+        // terminal then continues, but piped input counts as lost.
         input.connected(at: 0)
         #expect(input.bytes == [3])
         #expect(isTyped ? input.place == 0 && input.loss == nil : input.loss != nil)

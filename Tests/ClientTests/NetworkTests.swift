@@ -7,7 +7,7 @@ import Testing
 @testable import Submission
 @testable import Workspace
 
-/// Ports on the command line, and the hint about a missing network.
+/// Tests the parsing of port arguments, and the hint shown when a task lacks network access.
 @Suite struct ClientNetworkTests {
     @Test(
         arguments: [

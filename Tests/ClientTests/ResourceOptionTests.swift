@@ -22,7 +22,7 @@ import Testing
     func `the flags combine, and request no limit`(flags: String) throws {
         var spec = try spec(flags)
         #expect(spec.resources.counts == ResourceCounts(["gpu": 2, "licence": 1]))
-        // Clear the field that a node of the released version would not store.
+        // Clear `unnamedLimits`, which a node of an older release would not store.
         spec.unnamedLimits = []
         #expect(!spec.asksForLimits)
     }

@@ -5,7 +5,8 @@ import Testing
 
 @testable import Workspace
 
-/// `compare --read` finds the numbers in files as programs and people write them.
+/// Tests that `compare --read` extracts the numbers from result files in common generated and
+/// hand-written formats.
 @Suite struct ResultFileTests {
     private func read(_ bytes: [UInt8], isGrowing: Bool = false) -> String {
         do {

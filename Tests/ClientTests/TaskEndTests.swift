@@ -18,7 +18,7 @@ import Testing
 
     @Test func `an end is seen while an earlier task still runs, and kept`() async throws {
         try await FakeNode.run { request, _ in
-            // The second task ends after the first poll, and is dropped before the first ends.
+            // Task b ends after the first poll, and is collected before task a ends.
             let isSecond = request.path.hasPrefix(APIPaths.task("b"))
             if isSecond, request.path.hasSuffix("wait=0") {
                 return .whole(200, try FakeNode.text(task("b", "failed")))

@@ -38,7 +38,8 @@ import Testing
         loop.run()
         try opened.wait().writeAndFlush(ByteBuffer(repeating: 0, count: 32 << 20), promise: nil)
         var sentBytes = 0
-        // Sixteen round trips must carry all 32 MiB, after one that opens the flow-control windows.
+        // The first round trip opens the flow-control windows; the next sixteen must carry all 32
+        // MiB.
         for _ in 0...16 {
             sentBytes += try carry(from: near, to: far)
             _ = try carry(from: far, to: near)

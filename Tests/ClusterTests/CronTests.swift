@@ -26,8 +26,8 @@ import Testing
         ("*/90 * * * *", "2027-01-01 01:00, 2027-01-01 02:00, 2027-01-01 03:00"),
         ("@weekly", "2027-01-03 00:00, 2027-01-10 00:00, 2027-01-17 00:00"),
         ("0 0 31 * *", "2027-01-31 00:00, 2027-03-31 00:00, 2027-05-31 00:00"),
-        // A date needs to match only the day of month or the weekday; if either field starts with
-        // `*`, it must match both.
+        // A date matches if its day of month or its weekday does. If either of these fields starts
+        // with `*`, both must match.
         ("0 0 1-31/2 * mon", "2027-01-03 00:00, 2027-01-04 00:00, 2027-01-05 00:00"),
         ("0 0 */2 * mon", "2027-01-11 00:00, 2027-01-25 00:00, 2027-02-01 00:00"),
         ("0 0 30 2 mon", "2027-02-01 00:00, 2027-02-08 00:00, 2027-02-15 00:00"),
@@ -104,7 +104,8 @@ import Testing
         return try ZoneRules(tzif: block + block + "\n\(rule)\n".utf8)
     }
 
-    /// Each row has a POSIX time zone rule, a local time, and the UTC time at which it is due.
+    /// Each row has a POSIX time zone rule, a scheduled local time, and the UTC time at which that
+    /// run is due.
     @Test(arguments: [
         ("CET-1CEST,M3.5.0,M10.5.0/3", [3, 28, 1, 59], "2027-03-28T00:59"),
         ("CET-1CEST,M3.5.0,M10.5.0/3", [3, 28, 2, 30], "2027-03-28T01:00"),

@@ -92,8 +92,8 @@ import Testing
         cluster.put(one, as: "set", on: 2, by: "ben")
         cluster.pass(1)
         cluster.put(two, as: "set", on: 0)
-        // The losing version is kept for seven days, counted only from the partition's end, when
-        // users can first see the conflict.
+        // The version that loses the conflict is kept for seven days after the partition ends,
+        // since users cannot see the conflict earlier.
         skip(days: 9, in: cluster)
         cluster.mend()
         cluster.pass(graceSeconds)

@@ -11,7 +11,8 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Tests that an import waits for a second copy, and the messages about an image that no node has.
+/// Tests waiting for a second copy of an imported image, and the messages shown when no node has an
+/// image.
 @Suite struct ImageCopyTests {
     private func imported(on bench: ImageBench) throws -> (ImageBench.Image, RequestID) {
         let image = bench.image(1, parts: [100, ImageChunk.sizeBytesMax + 1])
@@ -24,7 +25,8 @@ import Testing
         let bench = ImageBench(count)
         let (image, request) = try imported(on: bench)
         #expect(bench.copies[request] == nil)
-        // Wait too briefly for background replication, so only the import can have made the copy.
+        // Stop before background replication begins, so that only the import can have made the
+        // second copy.
         bench.run(for: ImageReplica.upkeepDelay / 2)
         #expect(bench.copies[request] == 2)
         #expect((1..<count).contains { bench.has(image, $0) })

@@ -104,8 +104,8 @@ import Testing
         _ = cluster.ask(0, .cancelMatching(TaskFilter(), submitter: "alice"))
         cluster.run(for: .milliseconds(100))
         #expect(cluster.state(3) == .canceled && cluster.state(4) == .queued)
-        // Node 1 still holds back tasks that the bulk cancel may match. Add one task for alice and
-        // one for bob, with IDs older than the cancel.
+        // Node 1 still starts no task that the bulk cancel may match. Add one task for alice and
+        // one for bob, with IDs that predate the cancel.
         cluster.insert(1...2, at: 1, spec)
         cluster.run(for: .seconds(2))
         #expect(!cluster.hasStarted(1) && cluster.hasStarted(2))

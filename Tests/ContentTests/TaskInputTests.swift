@@ -87,8 +87,8 @@ import Testing
         cluster.put(inputs, on: 0)
         let refusal = try #require(cluster.reply(0, submission())?.refusal)
         #expect(refusal.code == .conflict && refusal.message.contains("version: node3 (0.1.0);"))
-        // While an older node is a member, logs are not stored as blobs, and it gets no blob
-        // messages.
+        // While the cluster has an older node, no log is stored as a blob, and no blob message is
+        // sent to that node.
         let plain = try cluster.launch(TaskSpec(command: ["true"]), as: FileCluster.task(2))
         cluster.tell(plain.node, .container(plain.id, .exited(ExitStatus(code: 0))))
         _ = cluster.reply(1, .locateTree(FileCluster.tree(9).digest))

@@ -2,7 +2,8 @@ import ControlAPI
 import Model
 import Testing
 
-/// Resource limits that the user did not set are flagged in a field that older nodes ignore.
+/// Tests `unnamedLimits`, the field that lists the resource limits left unset by the user; older
+/// nodes ignore it.
 @Suite struct UnnamedLimitTests {
     @Test func `a value that equals the default counts as named`() throws {
         var view = SpecView(command: ["x"])

@@ -288,7 +288,7 @@ import Testing
                     return false
                 }
             }
-            // Wait for the request's first poll, which shows that it is pending.
+            // Wait until the request has checked its condition once, and is therefore pending.
             for await _ in looks { break }
             await api.driver.stop()
             await #expect(throws: CancellationError.self) { try await waiting.value }

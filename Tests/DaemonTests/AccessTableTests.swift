@@ -210,7 +210,8 @@ import TreeFixtures
                         #expect(
                             try await team.ask("alice", "PUT /v1/data/pets", own.json).status == 200
                         )
-                        // The owner is checked only for a request that names a stored tree.
+                        // A `PUT` reaches the check of the data set's owner only if its body refers
+                        // to a stored tree.
                         if route.hasPrefix("PUT") {
                             let status = try await team.ask(name, "PUT /v1/data/pets", own.json)
                                 .status
@@ -299,8 +300,8 @@ import TreeFixtures
                 let access = try await team.ask(name, "GET /v1/access").value(AccessView.self)
                 #expect(access.name == name && access.role == role)
             }
-            // Reusing alice's task ID gets the same reply whether or not bob guesses her
-            // environment.
+            // If bob reuses alice's task ID, the reply must not reveal whether he guessed her
+            // task's environment variables.
             let guess = try await team.submit("bob", fields, id: hers.id)
             #expect(
                 try await guess.text == team.submit("bob", id: hers.id).text && guess.status == 409)

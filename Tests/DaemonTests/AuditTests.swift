@@ -127,8 +127,8 @@ import Testing
             let denial =
                 "action=tasks.cancel result=denied error=forbidden \(bob.fields) task=\(id) "
             #expect(log.take().map { $0.hasPrefix(denial) } == [true])
-            // The pull's response starts before the pull fails (the registry is a closed port), so
-            // both are logged.
+            // The pull fails (the registry is a closed port) after its response has started, so the
+            // audit log shows the start and the failure.
             _ = try await api.ask(
                 .POST, APIPaths.images + "/pull", #"{"reference":"a"}"#,
                 headers: [("authorization", "Bearer \(ada.secret)"), ("accept", APIPaths.frames)])

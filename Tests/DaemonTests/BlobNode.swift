@@ -15,10 +15,8 @@ import Testing
 @testable import NodeIO
 
 extension BlobLimits {
-    /// Limits whose stall timeout no test reaches.
-    ///
-    /// The timeout is long because a sender may have to wait for a thread of Swift's cooperative
-    /// pool.
+    /// Limits with a stall timeout too long to expire in a test, since a sender may have to wait
+    /// for a thread of Swift's cooperative pool.
     static var patient: BlobLimits {
         var limits = BlobLimits()
         limits.stallTime = .minutes(10)

@@ -139,8 +139,8 @@ import Testing
         }
     }
 
-    /// Whichever page is overwritten, only rows that were written are read back, and a second start
-    /// finds no new damage.
+    /// Whichever database page is overwritten, no corrupt row is returned, and a second start finds
+    /// no new damage.
     @Test func `an overwritten page loses only its own rows`() throws {
         var writes = sound
         for number in 0..<400 as Range<Int> {

@@ -12,8 +12,8 @@ import Testing
 @testable import Daemon
 
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct EventStreamTests {
-    /// Reads events until the stream ends or `last` arrives; returns each as its task state or, for
-    /// a gap event, its reason.
+    /// Reads events until the stream ends or `last` arrives; returns the state of each task event
+    /// and the reason of each gap event.
     private static func read(
         _ path: String, after id: String?, until last: String? = nil, _ api: TestAPI
     ) async throws -> (events: [String], lastID: String?) {

@@ -96,9 +96,9 @@ import Testing
         ledger.begin(from: HandshakeLedgerTests.address(source), at: HandshakeLedgerTests.now)
     }
 
-    /// Begins a handshake, and returns the one that it evicts.
+    /// Begins a handshake, and returns the older handshake that is dropped to make room.
     ///
-    /// The result is `.some(nil)` if none is evicted, and `nil` if the new handshake is refused.
+    /// The result is `.some(nil)` if none is dropped, and `nil` if the new handshake is refused.
     private func displaced(
         _ ledger: inout HandshakeLedger, _ source: UInt8
     ) -> HandshakeLedger.ID?? {

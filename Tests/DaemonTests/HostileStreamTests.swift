@@ -240,8 +240,8 @@ struct HostileStreamTests {
                 #expect(await peer.next()?.bytes == frame)
                 unauthenticated.append(client)
             }
-            // Three streams end: the third peer's arrival evicts the first, and the other two time
-            // out.
+            // All three streams close: the first is displaced when the third peer connects, and the
+            // other two time out.
             for _ in 1...3 { #expect(await peer.refusal() == .unauthenticatedEnded) }
             try await eventually("no stream is left") { try await peer.counts() == (0, 0) }
             let large = StreamPeer.frame(of: unauthenticated[0].id, [1, 2])

@@ -6,10 +6,12 @@ import Testing
 
 /// The schemas of requests accept what the server accepts, and nothing else.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct RequestSchemaTests {
-    /// Each row is `TEMPLATE | ACCEPTED | REFUSED`, with JSON values that replace the template's `%`.
+    /// Test cases, one per row, as `TEMPLATE | ACCEPTED | REFUSED`; each accepted or refused JSON
+    /// value replaces the template's `%`.
     ///
-    /// A line that begins with a method starts the rows of a route, and may give a body around them.
-    /// A template `?NAME` is a query parameter. `<N*TEXT>` repeats a text, and `<N,JSON>` a list's item.
+    /// A line that begins with an HTTP method sets the route for the rows below it, and may give a
+    /// request body whose `%` their templates replace. A template `?NAME` is a query parameter.
+    /// `<N*TEXT>` stands for TEXT repeated N times, and `<N,JSON>` for N equal list items.
     private static let table = #"""
         POST /v1/tasks {"spec":{"command":["x"]},%}
         "ack":% | "1" "majority" "4294967295" null | "0" "4294967296" "all" 2

@@ -49,7 +49,7 @@ import Testing
             atPath: "\(own)/lost+found", withIntermediateDirectories: true)
         try fail(in: own)
         #expect(try manager.contentsOfDirectory(atPath: own) == ["lost+found"])
-        // Peers may know a node that has run, so its files are kept for the next start.
+        // Once a node has run, peers may know it, so a failure must not remove its files.
         try fail(in: own, afterRun: true)
         let kept = try manager.contentsOfDirectory(atPath: own).sorted()
         #expect(kept == ["images", "lock", "lost+found", "node.key"])
@@ -91,7 +91,8 @@ import Testing
         #expect(try keys.drawNextKey().publicKey == next.publicKey)
         let attributes = try FileManager.default.attributesOfItem(atPath: "\(path)/node.key.next")
         #expect((attributes[.posixPermissions] as? Int) == 0o600)
-        // `keep` replaces the current key only if it is given the pending next key.
+        // `keep` makes the pending key (`node.key.next`) the current key, but only if it is called
+        // with that pending key.
         try keys.keep(NodeKey(seed: first).publicKey)
         #expect(try keys.seed() == first)
         try keys.keep(next.publicKey)

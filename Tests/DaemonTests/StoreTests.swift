@@ -131,8 +131,8 @@ final class Told: @unchecked Sendable {
         store.flush()
         #expect(told.failedTickets == [PersistTicket(1), PersistTicket(2)])
         let first = try #require(told.lastFailure)
-        // Write 3 is submitted before the first failure is handled, so it fails too. Its failure
-        // must be handled separately, and until then write 4 fails as well.
+        // Write 3 is submitted before `resume` acknowledges the first failure, so it fails too.
+        // That failure needs its own `resume`, so write 4 also fails.
         store.submit([put(3, 3)], PersistTicket(3))
         store.resume(after: first)
         store.submit([put(4, 4)], PersistTicket(4))

@@ -7,7 +7,8 @@ import NIOSSL
 @testable import NodeIO
 
 extension StreamLimits {
-    /// Timeouts that no test reaches: all tests share the event loops, which may be busy for seconds.
+    /// Limits with timeouts too long to expire in a test, since all tests share the event loops,
+    /// which may be busy for seconds.
     static var patient: StreamLimits {
         var limits = StreamLimits()
         (limits.handshakeTime, limits.unauthenticatedTime) = (.minutes(10), .minutes(10))
@@ -88,7 +89,7 @@ struct StreamPeer: Sendable {
 
     func close() async { await transport.close() }
 
-    /// A frame whose header names this sender; the rest is never looked at by transports.
+    /// A frame with `sender` in its header; transports ignore the rest of the frame.
     static func frame(of sender: NodeID, _ content: [UInt8] = [0]) -> [UInt8] {
         var writer = ByteWriter()
         writer.byte(1)

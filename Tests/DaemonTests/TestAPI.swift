@@ -38,9 +38,9 @@ struct TestAPI: Sendable {
         }
     }
 
-    /// Runs `body` beside a node that has bootstrapped its own cluster.
+    /// Runs `body` with the API of a new single-node cluster.
     ///
-    /// With TLS each request needs a token. Only root can run tasks.
+    /// With `isSecure`, the API uses TLS and each request needs a token. `runsTasks` needs root.
     static func run(
         isSecure: Bool = false, profile: TimingProfile = .local, runsTasks: Bool = false,
         blobBodies: BlobBodies = BlobBodies(),

@@ -29,7 +29,7 @@ struct APIAccessTests {
                 "daemon", arguments + ["--data-dir", node.dataDirectory.path])
         }
 
-        /// Makes a token, and a file with it that its owner alone can read.
+        /// Creates an API token, and writes it to a file that only the file's owner can read.
         func token(
             _ role: String, ttl: String = "1h"
         ) async throws -> (file: String, text: String, name: String, fingerprint: String) {

@@ -5,8 +5,8 @@ import Testing
 /// An array on real daemons that are killed and cut off while it runs.
 @Suite(.needsCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct ArrayFaultTests {
-    /// An array member's script: it logs its start, and waits until the number in `/shared/open`
-    /// reaches its index.
+    /// A script for array members that logs the start, and waits until the number in `/shared/open`
+    /// is at least the member's index.
     private static let member = #"""
         echo "$MAGPIE_ARRAY_INDEX $MAGPIE_FENCING_TOKEN $MAGPIE_NODE_NAME" >>/shared/starts
         until read open </shared/open && [ "$MAGPIE_ARRAY_INDEX" -le "$open" ]; do sleep 0.2; done
@@ -41,9 +41,9 @@ struct ArrayFaultTests {
             try await cluster.members(seenBy: cluster.nodes[0]).count { $0.voter } == 3
         }
         try open(1_500)
-        // Drain the third node. Four chunks fit on a node and six may run at once, so both
-        // remaining nodes get some. Any two nodes have room for all six, so a lost node's chunks
-        // can always move.
+        // Drain the third node. Six chunks may run at once and only four fit on a node, so both
+        // other nodes run chunks. Two nodes can hold all six, so a lost node's chunks can always
+        // move.
         try await shell.run("client nodes drain \(cluster.nodes[2].name)")
         let array = try await shell.run(
             #"""
@@ -65,8 +65,8 @@ struct ArrayFaultTests {
             try await cluster.members(seenBy: cluster.nodes[2]).count { $0.state == "alive" } == 3
         }
         try await network.cut(1)
-        // The array members on the cut-off node keep waiting until its lease ends and another node
-        // takes over their chunk.
+        // Keep the cut-off node's array members blocked until its lease has ended, so that another
+        // node must take over their chunk.
         try await eventually("the cut-off node has paused its chunks") {
             let log = cluster.nodes[1].dataDirectory.path + ".log"
             return try String(contentsOfFile: log, encoding: .utf8).contains("it is paused")

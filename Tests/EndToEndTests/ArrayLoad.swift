@@ -14,7 +14,8 @@ import Testing
 actor ArrayLoad {
     /// A line of the journal in which array members log their events.
     private struct Entry {
-        /// `start`, `stopped`, `end` or `overlap` from a task; `drained` or `resume` from the test.
+        /// The journal line's event: a task writes `start`, `stopped`, `end` or `overlap`, and the
+        /// test writes `drained` or `resume`.
         let event: Substring
         let node: Substring
         let task: Substring

@@ -348,14 +348,15 @@ struct ClientCommandTests {
             // A second attempt prints nothing, and runs until it is canceled.
             let told = try await loseNode(
                 of: "trap 'echo told' HUP; [ -e /s/2 ] || echo up; touch /s/2", at: "told", cluster)
-            // The cancel gives 143 (SIGTERM), or 137 (SIGKILL) if the second attempt had not
-            // started yet.
+            // The canceled task's exit code is 143 (SIGTERM), or 137 (SIGKILL) if the second
+            // attempt had not started yet.
             #expect([137, 143].contains(told.code), "\(told.errors)")
             #expect(told.errors.contains("canceled"), "\(told.errors)")
         }
     }
 
-    /// Runs a task of `script` plus an endless loop, and kills its node when it prints `last`.
+    /// Runs a task that executes `script` and then loops forever, and kills the task's node once
+    /// the task prints the line `last`.
     ///
     /// If the task prints "up" before that, the client is sent SIGHUP. The node is restarted at the
     /// end.

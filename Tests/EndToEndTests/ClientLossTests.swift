@@ -13,8 +13,8 @@ struct ClientLossTests {
     {
         try await TestCluster.run(of: 2) { cluster in
             let (node, other) = (cluster.nodes[0], cluster.nodes[1])
-            // Freeze the other node, so that the reply to the submission, which waits for a second
-            // disk, is still pending at the restart.
+            // Freeze the other node. The submission waits for a copy on a second disk, so it is
+            // still unanswered when its own node restarts.
             await other.signal(SIGSTOP)
             async let submission = node.client("run", "-d", "true")
             try await eventually("the task is there") {
@@ -79,7 +79,7 @@ struct ClientLossTests {
 }
 
 extension TerminationStatus {
-    /// Runs the client with stdout on `output`, which this closes; returns its exit status.
+    /// Runs the client with `output` as its stdout, and returns its exit status; closes `output`.
     fileprivate static func ofClient(
         _ arguments: [String], of node: TestNode, writingTo output: FileDescriptor
     ) async throws -> TerminationStatus {

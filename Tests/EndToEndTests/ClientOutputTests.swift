@@ -97,8 +97,8 @@ struct ClientOutputTests {
                 #expect(shown.contains("+09:00") && !shown.contains("Z"), "\(shown)")
             }
             #expect(try await !client("status -o json \(id)").contains("+09:00"))
-            // A time without a zone is read as local time. With `Z` appended it is nine hours
-            // later, and so after all output.
+            // A time without a zone is read as local time (UTC+9 here). Read as UTC, the same
+            // digits mean nine hours later, which is after all output.
             let local = try await client("logs -t \(id)").prefix(19)
             #expect(try await client("logs --since \(local) \(id)") == "hi\n")
             #expect(try await client("logs --since \(local)Z \(id)") == "")

@@ -60,11 +60,12 @@ struct CompatibilityTests {
         return result.output
     }
 
-    /// Expects `script` to still print every line that `file` records for each earlier release.
+    /// Expects `script` to print every line of `file`, which holds the script's recorded output and
+    /// exists for each earlier release.
     private func expectFacts(of file: String, from script: String) async throws {
         let lines = try await output(of: script).split(separator: "\n")
-        // Lines have the form `key: type`, but a key that was null was recorded without a type. Add
-        // the bare keys, so that such a line matches any current type.
+        // Lines have the form `key: type`, but a key with a null value was recorded without a type.
+        // Add today's keys without their types, so that those recorded lines match too.
         let today = Set(lines + lines.map { $0.split(separator: ": ")[0] })
         for release in Self.releases {
             let recorded = try String(contentsOfFile: path(file, release), encoding: .utf8)

@@ -24,7 +24,7 @@ struct ConsoleStep {
         return steps
     }
 
-    /// Whether a reader may repeat the command until it shows the expected state.
+    /// Whether the command is read-only, and so can be repeated until it shows the expected state.
     var onlyReads: Bool {
         ["grep ", "client nodes", "client list", "client logs", "client why"]
             .contains(where: command.hasPrefix)
@@ -32,8 +32,8 @@ struct ConsoleStep {
 
     /// The expected output as a POSIX regular expression.
     ///
-    /// `…` matches any text within a line, columns may have any width, and "leader" and "voter"
-    /// match each other.
+    /// `…` matches any text within a line, columns may have any width, and "leader" and "voter" are
+    /// interchangeable.
     var pattern: String {
         let lines = output.map { line in
             line.replacing(/[\\.\[(){}*+?|^$]/) { "\\\($0.output)" }

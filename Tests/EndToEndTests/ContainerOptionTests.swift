@@ -123,7 +123,8 @@ struct ContainerOptionTests {
                 #expect(view.unnamedLimits == ["cpus", "memory", "pids"])
                 #expect(table.output.contains("CPU TIME") && table.output.contains("shared"))
                 #expect(try await node.client("kill", "-s", "USR2", id).code == 0)
-                // Wait for each signal: a shell merges two that arrive while its child runs.
+                // Wait for this signal before sending the next: a shell runs its trap only once for
+                // two signals that arrive while its child runs.
                 output += "hello\n"
                 try await eventually("the signal arrived") {
                     try await cluster.nodes[1].client("logs", id).output == output

@@ -78,7 +78,7 @@ import Testing
         }
     }
 
-    /// Runs scripts in a folder, with this package's programs and a login store of their own.
+    /// Runs scripts in a folder, using the built Magpie programs and a separate store of logins.
     private struct Shell {
         let folder: String
 

@@ -55,7 +55,8 @@ import Testing
         let here = try unit().replacing("/usr/bin/daemon", with: Program.path("daemon").string)
         let path = folder.appendingPathComponent("magpie.service")
         try Data(here.utf8).write(to: path)
-        // The man page that the unit names is not installed here; `InstallTests` checks it.
+        // The systemd unit refers to a man page that is not installed here; `InstallTests` checks
+        // that page.
         let result = try await Program.run(
             OperatorTests.analyzer, ["verify", "--man=no", path.path])
         #expect(result.code == 0 && result.errors.isEmpty, "\(result.errors)")
@@ -65,10 +66,10 @@ import Testing
         #expect(try unit().contains("\nLimitMEMLOCK=8M:infinity\n"))
     }
 
-    /// The test's service that generates GPU (CDI) specs has the systemd ordering of NVIDIA's unit
-    /// in toolkit 1.19.0.
+    /// Uses a fake service for generating GPU (CDI) specs, with the same systemd ordering as the
+    /// unit in NVIDIA's toolkit 1.19.0.
     ///
-    /// The second argument adds an ordering cycle, to show that the check would detect one.
+    /// The second test case adds an ordering cycle, to show that the check detects cycles.
     @Test(
         .enabled(
             if: FileManager.default.isExecutableFile(atPath: OperatorTests.analyzer),

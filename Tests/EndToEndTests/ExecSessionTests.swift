@@ -143,8 +143,8 @@ struct ExecSessionTests {
                 #expect(result.code == 137)
                 try await eventually("nothing is left") { sleepers(seconds) == 0 }
             }
-            // Kill and restart a daemon during an exec: the one that runs the task, the one that
-            // the client is connected to, and one that does both.
+            // Kill and restart a daemon during an exec session, in three cases: the daemon runs the
+            // task, serves the client, or does both.
             let json = try await cluster.nodes[0].client("status", "-o", "json", id).output
             let task = try JSONDecoder().decode(TaskView.self, from: Data(json.utf8))
             let holder = try #require(cluster.nodes.first { $0.name == task.node })

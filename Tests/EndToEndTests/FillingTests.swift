@@ -18,8 +18,8 @@ struct FillingTests {
         try await run("client run --array 1-12 perl -e 'vec($x, 150 << 20, 8) = 1; sleep 6'")
     }
 
-    /// Both tasks use little memory until both are running, so the node admits both despite
-    /// measuring their use.
+    /// The two tasks allocate their memory only once both are running, so the node's measurements
+    /// do not keep it from starting the second.
     @Test(arguments: ["on-node-loss", "never"])
     func `a task killed for its node's lack of memory restarts, if it may`(restart: String)
         async throws

@@ -2,7 +2,7 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Images that are pulled by `run`, faulty, or lost with a node.
+/// Tests `run` with images that must be pulled, are faulty, or were lost with their node.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct ImageUseTests {
     /// An OCI layout whose command prints `word`.

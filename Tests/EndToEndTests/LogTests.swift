@@ -69,8 +69,8 @@ struct LogTests {
         async throws
     {
         try await TestCluster.run(of: 2) { cluster in
-            // Each short line is stored with a timestamp, so this output is many times the size
-            // that a node normally keeps of a log.
+            // With a timestamp stored for each short line, this output is many times a node's
+            // normal log size limit.
             let output = "seq 5300000"
             let copy = cluster.shared.appendingPathComponent("out").path
             let run = "\(Program.path("client")) run \(output) > \(copy) && cksum < \(copy)"

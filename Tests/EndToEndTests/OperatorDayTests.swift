@@ -62,7 +62,7 @@ private struct Day {
     /// Each node's real state: alive, drained or dead.
     private var states: [String: String]
     private var hasLostNode = false
-    /// The node that the last command resumed after a drain, which must now get work.
+    /// The name of the drained node that the last command resumed; that node must now get work.
     private var resumed: String?
     private var token = ""
 
@@ -118,7 +118,7 @@ private struct Day {
         return result.output
     }
 
-    /// Does what systemd or a shell would do on the node's machine.
+    /// Emulates a `systemctl` or shell command from the guide on the node's machine.
     private mutating func perform(_ words: [String], on node: TestNode) async throws -> String {
         switch words.joined(separator: " ") {
         case "systemctl stop magpie":

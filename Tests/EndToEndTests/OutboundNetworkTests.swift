@@ -38,8 +38,8 @@ struct OutboundNetworkTests {
             let own = try await Program.run(
                 entrance[0], entrance.dropFirst() + Self.fetch + [local])
             #expect(own.output == "hello\n", "the server listens on the node's loopback too")
-            // The task must not reach the node's loopback, either directly or through the gateway
-            // or name server address, which slirp4netns can map to it.
+            // The task must not reach the node's loopback. Also try the gateway and name server
+            // addresses, since slirp4netns can forward them to that loopback.
             for host in ["127.0.0.1", "198.51.100.2", "198.51.100.3"] {
                 let reply = try await node.client(
                     ["run", "--network", "outbound"] + Self.fetch + ["http://\(host):8080/hello"])

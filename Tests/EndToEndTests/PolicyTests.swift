@@ -107,7 +107,8 @@ struct PolicyTests {
         #expect(end.code == 143 && end.output == "canceled\n", "\(end.errors)")
     }
 
-    /// Submits a task without a lock quorum, sends its client SIGTERM, and returns the task's ID.
+    /// Submits a task while the lock has no quorum, sends SIGTERM to the waiting client, and
+    /// returns the task's ID.
     private func leaveQueued(_ cluster: TestCluster) async throws -> String {
         let errors = cluster.folder.appendingPathComponent("errors").path
         let script =

@@ -40,7 +40,8 @@ struct SSHTests {
         #expect(output == "typed\n1\n1\nSlurmctld(primary) at ssh://two is UP")
     }
 
-    /// Checks that an unread connection blocks its own sender, but none of 300 other connections.
+    /// Checks that a forwarded connection whose receiver stops reading blocks its own sender, but
+    /// not 300 other connections.
     private func checkStalledForward(_ lab: TestSSH) async throws {
         let output = try await lab.output(
             #"""

@@ -134,8 +134,8 @@ struct ScheduleTests {
 }
 
 extension String {
-    /// This script, preceded by the shell function `shows COMMAND [NAME] PATTERN`, which searches a
-    /// command's output.
+    /// This script, preceded by a definition of `shows COMMAND [NAME] PATTERN`, which greps the
+    /// output of `client schedule COMMAND [NAME]`.
     fileprivate var withShows: String {
         #"shows() { client schedule $1 ${3:+$2} | grep -e "${3:-$2}"; }"# + "\n" + self
     }

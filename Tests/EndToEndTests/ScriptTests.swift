@@ -78,7 +78,8 @@ import Testing
     }
 
     @Test func `a build shows its progress, and keeps the compiler's messages`() async throws {
-        // Each output line advances the shell's clock by 15 seconds, and creates an object file.
+        // The fake `read` advances the shell's clock by 15 seconds and creates an object file for
+        // each line of build output.
         let result = try await run(
             """
             printf '  "C.%s-linux.exe":\\n tool\\n inputs: [%s]\\n' other '"/z.c.o"' \\

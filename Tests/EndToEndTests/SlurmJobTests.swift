@@ -123,7 +123,7 @@ struct SlurmJobTests {
                 + "echo $SLURM_ARRAY_TASK_ID >>ran'")
         try await output("scancel \(job)_2 && scancel '\(job)_[4-5]'")
         let next = try await output("sbatch --parsable -a 1-5 -d aftercorr:\(job) --wrap true")
-        // The second job waits for the first to start; the first runs until the second has run.
+        // Of the next two jobs, the second waits for the first to start, and then lets it exit.
         let first = try await output(
             "sbatch --parsable --wrap 'until [ -e go ]; do sleep 0.1; done'")
         try await output("sbatch -d after:\(first) --wrap 'touch go'")

@@ -10,7 +10,8 @@ struct TestCluster: Sendable {
 
     /// Whether this machine can run containers for tests.
     static let canRunContainers = Prerequisites.containerObstacle == nil
-    /// The options of a test that waits for a lost node, or for longer than a lease.
+    /// Daemon options that shorten the lease, for tests that wait for a node to be lost or a lease
+    /// to end.
     static let shortLease = ["--profile", "local"]
 
     /// Runs `body` on a fresh cluster of `count` nodes, then removes it.

@@ -18,8 +18,8 @@ actor TestNode {
     private var variables: [String] = []
     private var process: (id: pid_t, run: Task<Int32, any Error>)?
 
-    /// A command prefix that starts a daemon in its own Unix session, as systemd does, and ends it
-    /// with the test process.
+    /// A command prefix that starts a daemon in its own Unix session, as systemd does, and stops it
+    /// when the test process exits.
     ///
     /// The kernel divides CPU time among sessions and cgroups. If the daemons shared the tests'
     /// session, all of them together would get no more CPU than a single container's monitor.

@@ -48,7 +48,7 @@ struct TestUser: Sendable {
 
     static let canBeMade = obstacle == nil
 
-    /// The path or an ancestor of it that only its owner may traverse, if any.
+    /// The first of `path` and its ancestors that other users may not traverse, if any.
     private static func closed(to path: URL) -> String? {
         var path = path
         while path.path != "/" {

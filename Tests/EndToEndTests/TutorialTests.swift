@@ -47,7 +47,8 @@ import Testing
         return try #require(result)
     }
 
-    /// A script that takes three arguments per step: command, pattern, and seconds to retry for.
+    /// A script that runs the tutorial's steps, given three arguments for each: the command, a
+    /// pattern for its output, and how many seconds to retry.
     private static let player = #"""
         clean_up() {
             kill $(jobs -pr) 2>/dev/null

@@ -8,8 +8,8 @@ struct WaitReasonTests {
     /// A scenario that runs a task with these options, and expects `run`, `status` and `why` each
     /// to print all of `words`.
     ///
-    /// `run` must still be waiting at the end. It may exit later, if the caller extends the script
-    /// so that the task starts.
+    /// `client run` must still be waiting when the script ends. A caller may append commands that
+    /// let the task start.
     private static func agree(_ name: String, _ options: String, on words: String...)
         -> FileScenario
     {

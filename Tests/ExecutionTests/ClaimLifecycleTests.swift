@@ -107,8 +107,10 @@ import Testing
         }
     }
 
-    /// Scenario: the holder reports that the task has ended and is then lost; a client sees the
-    /// end, and still cancels.
+    /// Scenario: the holder reports the task's result, and is lost before it closes the task in the
+    /// lock.
+    ///
+    /// A client sees that result, and cancels the task anyway.
     @Test func `a reported end stands, though the task is canceled before the lock knows`() throws {
         var rig = try NodeRig()
         var spec = spec(.rerun)
@@ -292,8 +294,8 @@ import Testing
         #expect(again.token > id.token)
     }
 
-    /// A leaving node reports a release in the task table at once but to the lock a moment later,
-    /// so another node's claim can come too early.
+    /// A leaving node records its release of a claim in the task table before it tells the lock, so
+    /// another node may request the claim while it is still held.
     @Test func `a released task is soon claimed by a node that asked too early`() throws {
         // This policy leaves some time between submission and claim.
         var rig = try NodeRig(policy: .random(upTo: .seconds(1)))
@@ -437,7 +439,7 @@ import Testing
         rig.step(.container(id, .created))
         rig.step(.container(id, .started))
         let granted = try #require(rig.guardDeadline)
-        // The new session does not keep the claim, as happens after a duplicate of the node has
+        // Open a new session that lacks the claim, as happens after a duplicate of the node has
         // opened a session. The node kills the container, but the kill hangs.
         let next = SessionID(77)
         rig.lockSays(.sessionOpened(next, kept: [], leaseUntil: granted + .seconds(1)))

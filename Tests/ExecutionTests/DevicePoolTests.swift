@@ -11,7 +11,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// A node's only GPU goes to the next task when its holder's container has ended, and no sooner.
+/// A node's only GPU passes to the next task only once the previous task's container has ended.
 @Suite struct DevicePoolTests {
     private static let device = Device(resource: "gpu", name: "a/gpu=0")
 

@@ -12,13 +12,14 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// A daemon dies after signaling a container, but before the container exits; the restarted daemon
-/// must classify the exit in the same way.
+/// Tests a daemon that dies after signaling a container, but before the container exits.
+///
+/// The restarted daemon must classify the exit as the first daemon would have.
 @Suite struct EndCauseTests {
     private static let task = TaskID(Wide128(high: 0x0190_0000_0000_7000, low: 1 << 63 | 11))
 
-    /// A task that keeps running when the lease ends, so that only the recorded end cause can
-    /// explain its exit.
+    /// A spec whose task keeps running when the lease ends, so that an expired lease cannot explain
+    /// its exit; only the stored end cause can.
     private func spec(_ restart: RestartPolicy = .onNodeLoss) -> TaskSpec {
         var spec = TaskSpec(command: ["true"])
         spec.restart = restart

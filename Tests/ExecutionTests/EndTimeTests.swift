@@ -86,8 +86,8 @@ import Testing
         #expect(rig.node.task(EndTimeTests.task)?.state == .canceled)
     }
 
-    /// The time when the loss is noticed cannot serve as the end time: another node may have run
-    /// the task before then.
+    /// The moment when the node misses the container is no valid end time: the task's next attempt
+    /// may have run on another node before then.
     @Test func `an attempt whose container has vanished has no end time`() throws {
         var rig = try NodeRig()
         _ = try start(.wait, in: &rig)

@@ -88,8 +88,9 @@ import Testing
         #expect(rig.creates(of: Self.task(1)).count == 1)
     }
 
-    /// Scenario: after the restart, the container and the session are gone, and no other node knows
-    /// of the exit.
+    /// Scenario: a task exits, and the daemon restarts before the lock records that.
+    ///
+    /// The container and the session are then gone, and no other node knows of the exit.
     @Test(arguments: [RestartPolicy.never, .onNodeLoss], [PartitionPolicy.rerun, .wait])
     func `a reported end stands, though it never reached the lock`(
         restart: RestartPolicy, onPartition: PartitionPolicy

@@ -11,9 +11,10 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// A program's own exit decides its result, even if processes that it left behind time out.
+/// A program's own exit decides its result, even if the timeout expires while its leftover
+/// processes still run.
 ///
-/// Also checks that `AttemptOutputs.marks` is recorded only if all members support it.
+/// Also checks that `AttemptOutputs.marks` is recorded only if all nodes support it.
 @Suite struct LeftoverTests {
     @Test(arguments: [true, false])
     func `a timeout that ends only the wait for leftovers fails nothing`(hadExited: Bool) throws {

@@ -92,7 +92,7 @@ import Testing
         #expect(copier.answersDue(id) != nil)
     }
 
-    /// Offers a log with no peer to copy it to, until the copier gives up.
+    /// Adds a log to the copier, and retries with no peers available until the copier gives up.
     private func giveUp(_ id: ContainerID, in copier: inout LogCopier) {
         _ = copier.add(id, at: start)
         var now = start
@@ -185,8 +185,8 @@ import Testing
         var begin: UInt64 = 5
         var text: String = ""
         var isEnd = false
-        /// Whether the log's copy is complete enough to be served even while the original's node is
-        /// alive.
+        /// Whether the log's copy is complete enough to answer reads even while the node with the
+        /// original log is alive.
         let isWhole: Bool
     }
 

@@ -200,8 +200,8 @@ import Testing
                 }
             }
         }
-        // Chunk 2's log is still on its node, but the fake runner has no logs to return. So "was
-        // removed" shows that the read was sent to that node.
+        // Chunk 2's log is still on its node, whose fake runner reports every log as removed. That
+        // answer shows that the read reached the node.
         let expected = [
             "1 entries, end", "0 entries, end", "the output of chunk 2 of array A was removed",
             "task A has no chunk 4",

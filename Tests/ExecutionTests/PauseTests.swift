@@ -32,8 +32,8 @@ import Testing
         cluster.pass(20) { !cluster.isFrozen(paused[0]) }
         for attempt in paused {
             #expect(!cluster.isFrozen(attempt) && !cluster.wasKilled(attempt))
-            // Expect exactly one resume: the first session after an outage has already expired when
-            // it arrives, so only the next one resumes the task.
+            // Expect exactly one resume command. The first session after the outage has expired by
+            // the time the node learns of it, so only the second session resumes the task.
             let commands = cluster[attempt.node].commands
             #expect(commands.count { $0.id == attempt.id && $0.command == .resume } == 1)
             let attempts = try cluster.status(attempt.id.task, at: 1).attempts
@@ -90,8 +90,8 @@ import Testing
         #expect(cluster[attempt.node].guardDeadline > cluster.now)
     }
 
-    /// The guard may yet thaw the container, so extending the guard's deadline would let the
-    /// dropped attempt run.
+    /// A thaw request is still pending at the guard, so extending the guard's deadline could let
+    /// the attempt run although its claim was dropped.
     @Test(arguments: [nil, NodeMutation.trustsThawingContainers])
     func `the guard gets no new deadline while a dropped attempt's thaw is unanswered`(
         mutation: NodeMutation?

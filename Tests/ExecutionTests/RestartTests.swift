@@ -23,7 +23,8 @@ import Testing
         return spec
     }
 
-    /// Runs one attempt for each of `ends` while the task restarts, and returns how many ran.
+    /// Submits a task and ends each attempt with the next event in `ends`, until the task no longer
+    /// restarts; returns the number of attempts.
     private func run(
         _ spec: TaskSpec, ending ends: [ContainerEvent], in rig: inout NodeRig
     ) throws -> Int {
@@ -240,8 +241,10 @@ import Testing
         #expect(rig.creates(of: ids[3]).count == 1)
     }
 
-    /// The idle node cannot create containers but normally asks first, so it could reclaim and fail
-    /// the task after every backoff.
+    /// The idle node cannot create containers.
+    ///
+    /// It normally requests claims before the busy node, so it could win and fail the task again
+    /// after every backoff.
     @Test(.slow, arguments: [RestartPolicy.onNodeLoss, .never])
     func `a task that fails on an idle node goes to a busy one`(restart: RestartPolicy) throws {
         var pair = try JoiningPair.working { index, configuration in

@@ -22,8 +22,8 @@ import Testing
         PartNames(array: array).id(ofChunk: number)
     }
 
-    /// Runs a six-member array in which members 3, 5 and 6 fail, two per chunk; returns the retry's
-    /// spec.
+    /// Runs an array of six members in chunks of two, where members 3, 5 and 6 fail; returns the
+    /// spec that retries those three.
     private func runOriginal(in cluster: FileCluster) throws -> TaskSpec {
         var spec = FileCluster.array(6, on: 0)
         spec.array?.chunkSize = 2

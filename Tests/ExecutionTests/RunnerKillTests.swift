@@ -11,7 +11,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// What becomes of a task that the runner kills to protect the others.
+/// Tests what happens to a task that the runner kills to protect the node's other tasks.
 @Suite struct RunnerKillTests {
     private static func task(_ number: UInt64) -> TaskID {
         TaskID(Wide128(high: 0x0190_0000_0000_7000, low: 1 << 63 | number))

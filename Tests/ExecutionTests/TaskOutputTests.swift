@@ -56,7 +56,8 @@ import Testing
         #expect(try cluster.node(node) { $0.dispatcher.scheduler.stealer.hasRoom(for: whole) })
         stallFetches(in: cluster)
         cluster.store(outputs, of: id, on: node)
-        // The other nodes do not take over while a long copy makes progress.
+        // While the slow copy of the outputs makes progress, no other node closes the task in the
+        // holder's place.
         for second in 1...15 {
             for index in 0..<3 where index != node {
                 let root = BlobRoot.tree(FileCluster.tree(1).digest)

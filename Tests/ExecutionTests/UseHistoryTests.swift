@@ -11,7 +11,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// CPU and memory over time: what a node keeps, and how other nodes get it.
+/// Tests the history of CPU and memory use: what a node stores, and how other nodes fetch it.
 @Suite struct UseHistoryTests {
     private func time(_ seconds: Int) -> WallTime { WallTime(milliseconds: Int64(seconds) * 1_000) }
 

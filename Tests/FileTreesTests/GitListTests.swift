@@ -86,7 +86,7 @@ import Testing
         return Set(list.split(separator: "\0").map { String($0.dropFirst(2)) })
     }
 
-    /// The seeds 7, 16 and 29 have names that differ only in case.
+    /// The random seeds; 7, 16 and 29 generate file names that differ only in case.
     private static let seeds: [UInt64] =
         getenv("MAGPIE_TEST_THOROUGH") == nil ? [1, 2, 7, 16, 29] : Array(1...30)
 

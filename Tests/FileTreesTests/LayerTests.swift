@@ -5,7 +5,8 @@ import Testing
 @testable import FileTrees
 
 @Suite(.needsCore, .timeLimit(.minutes(30))) struct LayerTests {
-    /// Two trees, each made by a script, and what the folder holds when both are unpacked.
+    /// A test case: two scripts that each create a tree, and the expected files after both trees
+    /// are unpacked into one folder.
     struct Row: Sendable, CustomTestStringConvertible {
         var first: String
         var second: String

@@ -35,7 +35,9 @@ import Testing
                 + pick([".gitignore", ".magpieignore"])
         }
 
-        /// A random script; links are only at the top level, so none leaves the scratch folder.
+        /// A random shell script that changes files.
+        ///
+        /// It creates symlinks only at the top level, so none points outside the scratch folder.
         mutating func script(_ steps: Int, as who: String) -> String {
             (0..<steps).map { _ in
                 count += 1

@@ -8,8 +8,8 @@ final class RoundTrip {
     let scratch: Scratch
     /// The messages for the user from the latest merge, with paths relative to the user's folder.
     private(set) var notes: [String] = []
-    /// The symlinks in the user's folder that the user has named explicitly, which a merge may
-    /// follow out of the folder.
+    /// The symlinks that the user named explicitly; a merge may follow these even if they lead out
+    /// of the user's folder.
     var namedLinks: [String] = []
     private let store = TestStore()
     private var since: Int64 = 0
@@ -50,10 +50,10 @@ final class RoundTrip {
         try scratch.shell("umask 022; cd node/work; \(script)")
     }
 
-    /// Merges the task's changes, as a new client process would.
+    /// Merges the task's changes into the user's folder, as a new client process would.
     ///
-    /// Given the `history` of earlier merges, it deletes files that the task has since removed, and
-    /// fetches only what has changed since then, unless `isWhole` is set.
+    /// With the `history` of earlier merges, it also deletes the files that the task has removed
+    /// since. It then fetches only newer changes, unless `isWhole` is set.
     func fetch(
         after history: MergeHistory? = nil, isWhole: Bool = false,
         _ adjust: (inout MergeOptions) throws -> Void = { _ in }

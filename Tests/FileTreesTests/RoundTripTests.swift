@@ -165,8 +165,8 @@ import TreeFixtures
         if geteuid() == 0 { options.owner = FileOwner(user: 1_234, group: 99) }
         let root = try store.pack(scratch["in"]).tree.digest
         try TreeUnpacker.unpack(root, from: store, into: scratch["work"], options: options)
-        // Edit a file at once, keeping its size and mtime. Only its ctime reveals the edit, and
-        // only if the unpacker waited for the next clock tick.
+        // Edit a file right after unpacking, keeping its size and mtime. The edit shows in the
+        // ctime alone, provided that the unpacker waited for the next clock tick.
         try scratch.write("new\n".utf8, to: "work/zz")
         utimensat(AT_FDCWD, scratch["work/zz"], FileClock.times(modified: 5_000_000_000), 0)
         let owners = try scratch.shell("find work -mindepth 1 -printf '%U:%G\\n' | sort -u")

@@ -148,8 +148,8 @@ import TreeFixtures
 
     @Test func `a folder that is cleared and filled again keeps the new files of all`() throws {
         let ranks = Ranks(2, restoring: ["c/last/gone": "0"])
-        // The first node notices its removal of the folder only after the second has written a new
-        // file there.
+        // Rank 0 removes the folder, but that removal is detected only after rank 1 has written a
+        // new file into the folder.
         ranks.write(1, "c/last/s1", "1")
         ranks.wait()
         try ranks.move(0, "c/last", to: nil)

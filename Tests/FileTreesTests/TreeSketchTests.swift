@@ -2,7 +2,7 @@ import FileTrees
 import Model
 import Testing
 
-/// Trees that share most of their bytes have most of the blobs in their sketches in common.
+/// If two trees share most of their bytes, their sketches share most of their blobs.
 @Suite struct TreeSketchTests {
     @Test func `samples follow the bytes, and not the number of files`() throws {
         let (scratch, store) = (try Scratch(), TestStore())

@@ -16,7 +16,8 @@ import TreeFixtures
         try scratch.shell("mkdir in")
     }
 
-    /// Uploads, checks that the tree unpacks to the original, and returns the bytes sent and read.
+    /// Uploads the folder `in`, checks that its tree unpacks to the same files, and returns how
+    /// many bytes were sent and read.
     private func upload() throws -> (sent: Int, read: UInt64) {
         scratch.settle()
         let result = try store.upload(scratch["in"], cache: cache)
@@ -95,8 +96,8 @@ import TreeFixtures
         #expect(result.writtenCount == 3 && result.conflictCount == 0)
         #expect(try upload().read == 0)
 
-        // Set the cutoff time so that no file looks edited. The upload cache must still detect the
-        // edit.
+        // Set the cutoff so that no file looks edited by its timestamp. The merge must still detect
+        // the edit through the upload cache.
         try scratch.shell("echo mine > in/1.c")
         options.unchangedSinceNanoseconds = .max
         try TreeUnpacker.merge(outputs, from: store, into: scratch["in"], options: options)

@@ -60,7 +60,8 @@ import Testing
             via: channel)
     }
 
-    /// Delivers a packet that must change nothing and be counted as dropped once.
+    /// Delivers a packet to node 0, and expects its drop count to rise by one and its state to stay
+    /// the same.
     private func expectInert(
         _ bytes: [UInt8], via channel: Channel, in network: VirtualNetwork, _ before: State
     ) throws {

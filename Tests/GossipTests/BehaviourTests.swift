@@ -358,7 +358,8 @@ import Testing
         }
         network.run(for: .seconds(5))
         network.kill(2)
-        // Remove the node's own row, so that it restarts with a long outdated incarnation.
+        // Remove the node's stored row about itself, so that it restarts with an incarnation that
+        // is far too low.
         let own = network.id(2).value.bytes
         for key in (network.machines[2].disk[.membership] ?? [:]).keys where key == [2] + own {
             network.machines[2].disk[.membership]?[key] = nil

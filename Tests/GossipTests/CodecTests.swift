@@ -75,7 +75,8 @@ enum Samples {
         #expect(try GossipMessage(decoding: bytes).encoded == bytes)
     }
 
-    // Skip application messages: their payload has no length, so a truncated one is still valid.
+    // Skip application messages: their payload has no length prefix, so they still decode when
+    // truncated.
     @Test(
         .slow,
         arguments: Samples.messages.indices.filter {

@@ -4,13 +4,13 @@ import Testing
 @testable import Gossip
 @testable import GossipHarness
 
-/// Two members must find each other again after each has accepted a short-lived duplicate of the
+/// Two nodes must find each other again after each has accepted a short-lived duplicate of the
 /// other.
 ///
-/// Each duplicate ran while its original was cut off. Afterwards each member has the wrong address
-/// for the other, and mistakes the other's running process for a former instance.
+/// Each duplicate ran while its original was cut off. Afterwards each node has the wrong address
+/// for its peer, and wrongly believes that the peer's running process was replaced.
 @Suite struct CopiedTwiceTests {
-    /// A cluster of `count` members; machine 5 is empty, and runs the duplicates.
+    /// A cluster of `count` nodes; machine 5 stays free for running duplicates of a node.
     private func cluster(of count: Int, seed: UInt64) throws -> VirtualNetwork {
         let network = VirtualNetwork(seed: seed, count: 6)
         try network.bootstrap()
@@ -24,7 +24,8 @@ import Testing
 
     private typealias Disk = [DurableSpace: [[UInt8]: [UInt8]]]
 
-    /// Runs a duplicate of `member` while the original is cut off, until `other` accepts it.
+    /// Cuts `member` off and runs a duplicate of it, until `other` accepts the duplicate as that
+    /// node.
     private func copy(
         _ member: Int, _ disk: Disk, in network: VirtualNetwork, believedBy other: Int
     ) throws {

@@ -21,8 +21,8 @@ import Testing
                 testDescription: "foul", loss: 0.1, duplication: 0.3, delayMax: .milliseconds(30)),
             orderly,
         ]
-        /// A network without reordering, so that the duplicate gets the original's
-        /// `instanceQuestion` before the reply that stops it.
+        /// A network without reordering, so that a duplicate node gets the original's
+        /// `instanceQuestion` before the reply that makes the duplicate stop.
         static let orderly = Weather(testDescription: "orderly", delayMax: .zero)
     }
 
@@ -61,7 +61,8 @@ import Testing
         }
     }
 
-    /// Runs the network, and counts the steps in which some member does not accept the original.
+    /// Runs the network, and counts the steps in which some node does not accept the original
+    /// process of the duplicated node.
     private func lapses(_ network: VirtualNetwork, for duration: Duration) -> Int {
         var count = 0
         network.run(for: duration) {
@@ -191,8 +192,8 @@ import Testing
         network.isOpen = { from, to, _ in from != 5 && to != 5 }
         try startCopy(in: network)
         network.run(for: .seconds(60))
-        // Restart the original, so that it is the younger instance but the one that all members
-        // accept.
+        // Restart the original, so that it is younger than the duplicate but is still the instance
+        // that all nodes accept.
         network.kill(2)
         try network.start(2)
         network.run(for: .seconds(30))
@@ -402,7 +403,8 @@ import Testing
         expectYoungerStopped(network)
         let recording = network.recorded ?? []
         network.kill(5)
-        // The original restarts at the duplicate's address; the recorded packets must not stop it.
+        // Restart the original node at the duplicate's address. Replaying the packets that stopped
+        // the duplicate must not stop the original.
         network.kill(2)
         network.machines[5].disk = network.machines[2].disk
         network.machines[5].notes = VirtualNetwork.Notes()

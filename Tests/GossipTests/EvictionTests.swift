@@ -131,7 +131,8 @@ import Testing
         throws
     {
         let network = try network()
-        // Cut off the evicted machine 3, with 4 and 6, so that they do not learn of the eviction.
+        // Partition machines 3, 4 and 6 from the rest, so that they do not learn of machine 3's
+        // eviction.
         let outside: Set = [3, 4, 6]
         network.isOpen = { from, to, _ in outside.contains(from) == outside.contains(to) }
         let token = try network.token(from: 3)
@@ -159,9 +160,9 @@ import Testing
         isHeardOf: Bool
     ) throws {
         let network = try network()
-        // Of the nodes that the evicted node sponsored, only those admitted before the eviction
-        // request stay members. Node 5 joins too late: while the lock commits the eviction, or
-        // afterwards through the evicted node, which has not learned of it.
+        // Nodes sponsored by node 3 survive its eviction only if they were admitted before the
+        // eviction was requested. Node 5 joins too late: either while the lock commits the
+        // eviction, or afterwards, while node 3 is still unaware of it.
         let token = try network.token(from: 3)
         if !isHeardOf {
             network.isOpen = { from, to, _ in [3, 5].contains(from) == [3, 5].contains(to) }
@@ -251,8 +252,8 @@ import Testing
         #expect(network.machines[3].notes.isEvicted)
     }
 
-    /// Found by a soak test: the eviction notice went to the node's old address, so the copy kept
-    /// running.
+    /// Found by a soak test: the eviction notice was sent to the evicted node's old address, so a
+    /// duplicate at another address kept running.
     @Test func `a copy of an evicted node's disk is notified, wherever it runs`() throws {
         let network = try network()
         network.kill(3)

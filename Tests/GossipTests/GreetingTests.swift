@@ -54,7 +54,8 @@ import Testing
         }
     }
 
-    /// What makes a first probe carry new information, so that its sender is challenged.
+    /// The ways in which a first probe can bring its receiver new information, which makes the
+    /// receiver challenge the sender.
     enum Difference: CaseIterable { case memberList, news, piggyback, boot, address }
 
     @Test(.slow, arguments: [20, 40, 100])

@@ -77,8 +77,8 @@ import Testing
         for number in rest { #expect(network.state(of: 1, at: number) == .left) }
     }
 
-    /// The peers shuffled their probe order while they considered the node dead, so they must add
-    /// it back when it returns.
+    /// Peers leave a dead node out when they reshuffle their probe order, so they must add it back
+    /// when it returns.
     @Test(.slow, arguments: 1...6 as ClosedRange<UInt64>)
     func `a returned node's next failure is detected as quickly as any`(seed: UInt64) throws {
         let network = VirtualNetwork(seed: seed, count: 20)

@@ -184,8 +184,10 @@ import Testing
         #expect(network.allSee(0..<4))
     }
 
-    /// Found with `simulate soak`: a former instance's answer to a challenge arrived late over a
-    /// congested link, and the peer then rejected the running instance permanently.
+    /// Found with `simulate soak`: a node answered a peer's challenge and then restarted.
+    ///
+    /// A congested link delayed that answer, and on its arrival the peer permanently rejected the
+    /// restarted process.
     @Test func `a late answer from an earlier instance does not displace the running one`() throws {
         let network = VirtualNetwork(seed: 10, count: 3)
         try network.form()

@@ -233,7 +233,7 @@ import Testing
         bench.step(address(1), .received(bytes, from: address(99), via: .datagram))
         #expect(!bench.sent.contains { $0.to == address(99) })
         #expect(bench.dropped["unknown sender"] == 1)
-        // A flood from an unknown sender causes at most one query to a member.
+        // However many messages an unknown sender sends, the node queries a peer at most once.
         for counter in 2..<50 as Range<UInt64> {
             let more = Envelope.seal(
                 GossipMessage.ping(number: 1, memberList: 0, []).encoded, by: outsider,

@@ -37,8 +37,8 @@ import Testing
         }
     }
 
-    /// A thief of a member's key sends the same accusation three times, while the accused is frozen
-    /// for less than the suspicion timeout.
+    /// Scenario: a thief uses one stolen key to accuse a node three times, while that node is
+    /// frozen for less than the suspicion timeout.
     private func repeatedAccusation(_ network: VirtualNetwork) throws -> String? {
         let thief = try #require(network.machines[4].membership)
         let incarnation = try #require(thief.member(network.id(2))).incarnation
@@ -192,8 +192,9 @@ import Testing
         return isKept ? nil : "the copy has shut out the original"
     }
 
-    /// A member challenges the original, and the answer arrives only after the node has restarted
-    /// at its duplicate's address.
+    /// Scenario: a peer notices a duplicate and challenges the original node.
+    ///
+    /// The answer arrives only after that node has restarted at the duplicate's address.
     private func lateAnswer(_ network: VirtualNetwork) throws -> String? {
         try startCopy(in: network)
         let hasLink = network.isOpen

@@ -76,8 +76,10 @@ import Testing
         #expect((asksForHelp ? 7...20 : 1...1).contains(sent))
     }
 
-    /// A node that handles packets over eight seconds late finds every challenge answer expired. If
-    /// each caused a new challenge, that would never end.
+    /// If a node handles packets more than eight seconds late, its challenges all expire before it
+    /// reads their answers.
+    ///
+    /// Sending a new challenge for each expired answer would loop forever.
     @Test func `an expired answer to a challenge causes no new challenge`() throws {
         let network = VirtualNetwork(seed: 1, count: 3)
         try network.startFormed()

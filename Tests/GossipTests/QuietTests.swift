@@ -41,8 +41,9 @@ import Testing
             network.run(for: time)
             return (network.recorded ?? []).count { $0.channel == .stream }
         }
-        // Each node's member list exchange is due every 30 s ± 25 %, but only every tenth is
-        // carried out. An exchange is two frames: a request and its reply.
+        // A node's timer for exchanging member lists fires every 30 s ± 25 %, but in a quiet
+        // cluster nine in ten exchanges are skipped. An exchange is two frames: a request and its
+        // reply.
         let count = frames(within: .seconds(3_000))
         #expect((4 * 2 * 8...4 * 2 * 12).contains(count))
     }

@@ -8,9 +8,10 @@ import Testing
 /// When many nodes join at once, the joiners learn of each other from their sponsors instead of by
 /// gossip.
 @Suite struct RecentJoinerTests {
-    /// Joins machines at once, each through one of the first `sponsors` machines.
+    /// Makes the remaining machines join at about the same time, each through one of the first
+    /// `sponsors` machines.
     ///
-    /// - Returns: The time from the last request until all member lists are complete.
+    /// - Returns: The time from the last join request until all member lists are complete.
     private func joinAtOnce(
         _ network: VirtualNetwork, sponsors: Int, within spread: Duration = .milliseconds(100)
     ) throws -> Duration {
@@ -45,8 +46,8 @@ import Testing
         }
         times.sort()
         #expect(times[5] <= .milliseconds(500))
-        // The slowest run may take longer: sponsors learn of each other's joiners by gossip, and if
-        // a sponsor misses one, so do its joiners.
+        // The slowest run may take longer: sponsors learn of each other's joiners by gossip, and a
+        // sponsor that misses a join gives its own joiners an incomplete member list.
         #expect(times[9] <= .seconds(5))
     }
 

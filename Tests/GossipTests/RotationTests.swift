@@ -255,7 +255,8 @@ import Testing
         network.kill(3)
         network.agree(on: change, toldTo: [0, 1])
         network.run(for: .seconds(3))
-        // A joiner arrives before the restarted node has learned that its rotation was committed.
+        // A new node tries to join through the restarted node 3, which does not yet know that its
+        // own key rotation was committed.
         network.isOpen = { from, to, _ in [3, 5].contains(from) == [3, 5].contains(to) }
         try network.start(3)
         try network.join(5, by: network.token(from: 3), seeds: [3])
@@ -286,8 +287,8 @@ import Testing
             try network.start(3)
             let isRenewed = network.machines[3].notes.keysRenewed > 0
             #expect(isRenewed == (count > 0))
-            // Restart with only the new key, as if its file had replaced the old key's. The node's
-            // ID must stay the same, although the new file does not contain it.
+            // Restart with only the new key, as if the key file had been replaced. The node must
+            // keep its ID, which the new key file does not contain.
             if isRenewed { try network.start(3, key: next) }
             #expect(network.machines[3].membership?.id == node)
         }
@@ -297,7 +298,8 @@ import Testing
         let network = try network()
         let owner = network.machines[3].key
         let mine = try network.planRotation(of: 3)
-        // The thief has the old key, and rotates to a different new key.
+        // A thief with the node's old key also rotates it, but to a different new key than the node
+        // chose.
         let ring = try #require(network.machines[3].membership?.ring)
         var theirs = RotationStatement(
             node: owner.id, serial: 1,

@@ -5,9 +5,11 @@ import Testing
 @testable import Gossip
 @testable import GossipHarness
 
-/// Members that restart at new addresses, with nothing but seeds to find each other.
+/// Tests nodes that restart at new addresses, and can find each other only through their seed
+/// addresses.
 @Suite struct SeedTests {
-    /// Forms a cluster on the first `count` machines, and moves its disks to the next `count`.
+    /// Forms a cluster on the first `count` machines, and moves their disks to the next `count`
+    /// machines.
     private func movedCluster(seed: UInt64, count: Int) throws -> VirtualNetwork {
         let network = VirtualNetwork(seed: seed, count: 2 * count + 1)
         try network.bootstrap()
@@ -45,8 +47,8 @@ import Testing
         #expect(network.state(of: 3, at: 4) == .dead)
     }
 
-    /// At no point may a node be mistaken for a duplicate, or a member's new address be replaced
-    /// once it is known.
+    /// No node may ever be mistaken for a duplicate, and a node that has learned a peer's new
+    /// address must keep it.
     @Test(.slow, arguments: 1...8 as ClosedRange<UInt64>, [2, 3, 7])
     func `a moved cluster heals under loss, duplication and delay`(seed: UInt64, count: Int) throws
     {

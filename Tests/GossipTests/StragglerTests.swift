@@ -16,9 +16,10 @@ import Testing
         return network
     }
 
-    /// With these seeds, one node misses one of a suspicion's two confirmations in gossip.
+    /// With these seeds, gossip fails to bring one node one of the two accusations that confirm a
+    /// suspicion.
     ///
-    /// Without help from its peers, it would detect the death 7.6 s late.
+    /// Without help from its peers, that node would detect the death 7.6 s late.
     @Test(.slow, arguments: [(540, 0), (18, 0.1), (88, 0.1)] as [(UInt64, Double)])
     func `helpers supply a confirmation that a member missed`(seed: UInt64, loss: Double) throws {
         let network = VirtualNetwork(seed: seed, count: 20)

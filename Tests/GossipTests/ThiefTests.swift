@@ -5,7 +5,7 @@ import Testing
 @testable import Gossip
 @testable import GossipHarness
 
-/// Attacks that must fail for the holder of one stolen node key, or for an eavesdropper.
+/// Checks that attacks by an eavesdropper, or with one stolen node key, fail.
 @Suite struct ThiefTests {
     /// Forms a cluster and silences its last machine, so that the test can use that machine's key;
     /// also returns its boot ID.

@@ -62,8 +62,8 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
             instance.admits(BootID(1), $0, via: .datagram, at: .zero)
         }
         #expect(looks.count == PeerSession.formerPerSecondMax)
-        // Found with `simulate run --nodes 3 --faults clone,…`: the stream frames of a former
-        // instance that kept running used up the rate limit, so its datagrams were never read.
+        // Found with `simulate run --nodes 3 --faults clone,…`: a node's replaced process kept
+        // running, and its stream frames used up the rate limit, so its datagrams were never read.
         var other = instance
         let later = Instant.zero + .seconds(2)
         for counter in 1...100 as ClosedRange<UInt64> {

@@ -6,8 +6,8 @@ import Testing
 @testable import Gossip
 @testable import GossipHarness
 
-/// With the `lan` profile, a few witnesses probe a suspect, and all other members accept three
-/// signed accusations.
+/// With the `lan` profile, only a few witnesses probe a suspect; the other nodes take three signed
+/// accusations as confirmation.
 @Suite struct WitnessTests {
     /// A cluster without regular probes or exchanges, so that every packet is due to what the test does.
     private func quietNetwork(of count: Int) throws -> VirtualNetwork {
@@ -133,8 +133,10 @@ import Testing
 
     // MARK: Members of the first release
 
-    /// A confirmed suspicion (a quorum) must decode as three separate accusations on nodes of the
-    /// first release, which gossip and probe for each accusation.
+    /// A quorum is a suspicion confirmed by three accusers.
+    ///
+    /// Nodes of the first release must decode it as three accusations, since they gossip and probe
+    /// for each accusation separately.
     @Test func `a quorum is written as the first release writes three accusations`() throws {
         let network = try quietNetwork(of: 10)
         network.kill(1)

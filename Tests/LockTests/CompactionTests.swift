@@ -62,8 +62,8 @@ import Testing
         #expect(LockConfiguration.isWorthCutting(least, sizeBytes: 0, tableSizeBytes: 0))
     }
 
-    /// The backlog can overflow when a node's full disk delays collection, so that all ended tasks
-    /// become collectable at once.
+    /// The leader's backlog of collected tasks can overflow after a node's full disk has delayed
+    /// collection, since all ended tasks are then collected at once.
     @Test(.slow, arguments: [0, 1])
     func `a leader whose backlog of collected tasks overflows asks for them again`(excess: Int) {
         let bench = LockBench(seed: 62)
@@ -75,7 +75,7 @@ import Testing
             birth.flatMap { bench.machines[1]?.node?.table.collected.contains($0) } == true
         }
         bench.step(1, .collected(births))
-        // The leader logs `dotsMax` collected tasks at a time, four times a second.
+        // Four times a second, the leader appends up to `dotsMax` collected tasks to the Raft log.
         let rounds = CollectionBacklog.countMax / LockOperation.dotsMax
         bench.run(for: .milliseconds(300) * rounds)
         #expect(isCollected(births[CollectionBacklog.countMax - 1]))

@@ -91,8 +91,8 @@ import Testing
         #expect(driver.table.clients.count == LockTable.clientsMax)
         _ = driver.replay(request(1 << 40, boot: 1, 1))
         #expect(driver.table.clients.count == LockTable.clientsMax)
-        // The lock remembers the oldest requester, which has a session, and forgets the second
-        // oldest.
+        // The lock keeps its oldest client because that client has a session, and drops the second
+        // oldest instead.
         #expect(driver.table.clients[first] != nil)
         #expect(driver.table.clients[NodeID(Wide128(high: 1, low: 1))] == nil)
         #expect(driver.table.clients[NodeID(Wide128(high: 1, low: 2))] != nil)
@@ -165,8 +165,8 @@ import Testing
         #expect(node.unwrittenCount < 64)
         // At most two writes of the session are pending: one being retried, and a newer one.
         #expect(node.writes.count(ofRow: LockSessionRow.key) <= 2)
-        // Check on the leader that the node was replaced as a voter. The node's own disk cannot
-        // store that change.
+        // Ask the leader whether the node was replaced as a voter, since the node's own failing
+        // disk cannot store that change.
         let leader = try #require(bench.machines[leader(of: bench)]?.node)
         #expect(!leader.voters.contains(LockBench.id(number)))
         machine.refusesWrites = false
@@ -215,9 +215,9 @@ import Testing
         }
     }
 
-    /// A peer that the starting node's outdated log lists as a non-voter may now be the leader.
+    /// A starting node's log may be outdated, so a peer that it shows as a non-voter may now lead.
     ///
-    /// The starting node believes that only once two nodes have reported it.
+    /// The node accepts that peer as leader only after two nodes have reported it.
     @Test func `a starting node accepts a later leader only if another member confirms it`() {
         func watermark(by signer: Int, _ signature: [UInt8] = LockBench.signature) -> [UInt8] {
             let mark = FencingToken(generation: 1, index: 1_000)

@@ -54,7 +54,8 @@ import Testing
             LockBench.Cut(from: leader, to: 4): .milliseconds(700),
         ]
         bench.run(for: .seconds(10))
-        // Renewals continue, and each lease ends `holderLease` after its request was sent.
+        // Renewals still succeed, and each lease lasts for `holderLease` from the time when its
+        // renewal was sent.
         let until = try #require(machine.node?.session?.leaseUntil)
         #expect(until > sent + LeaseScheduleTests.holderLease)
         #expect(
@@ -147,7 +148,8 @@ import Testing
 
     // MARK: The leader's side
 
-    /// Freezes the leader until it is deposed, and cuts a holder off from all other nodes.
+    /// Freezes the leader until it is deposed, while a claim's holder can reach no node but that
+    /// leader.
     ///
     /// On waking, the old leader handles the holder's renewal before it learns of the new leader.
     private func renewWithDeposedLeader(mutation: LockMutation?) throws -> LockBench {
@@ -255,8 +257,9 @@ import Testing
         #expect(!bench.record.violations.isEmpty)
     }
 
-    /// A holder renews its lease after the lease length was raised, and then the only voter
-    /// restarts and replays log entries that still have the short length.
+    /// Scenario: the lease length is raised, and a holder renews its lease.
+    ///
+    /// The only voter then restarts, and replays log entries that have the old, shorter length.
     @Test func `a replayed session opening does not shorten a lease renewed since`() throws {
         let bench = bench(2)
         let machine = try #require(bench.machines[2])

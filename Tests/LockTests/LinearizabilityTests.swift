@@ -5,7 +5,8 @@ import Testing
 @testable import Lock
 @testable import LockHarness
 
-/// Runs the checker on histories with known verdicts, and on locks with a broken rule.
+/// Runs the linearizability checker on histories with known verdicts, and on locks with a
+/// deliberate bug.
 @Suite struct LinearizabilityTests {
     struct Register: SequentialObject {
         enum Operation {

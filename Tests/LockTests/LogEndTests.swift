@@ -5,8 +5,8 @@ import Testing
 @testable import LockHarness
 @testable import Raft
 
-/// A starting node lets voters that report longer logs win the election, but waits for them for one
-/// lease at most.
+/// A starting node defers to voters that report longer Raft logs in elections, but for one lease
+/// length at most.
 @Suite struct LogEndTests {
     /// A last log position that is later than that of any real log in these tests.
     private static let far = RaftLogEnd(term: 1_000, index: 1)
@@ -62,7 +62,8 @@ import Testing
         #expect(bench.record.violations.isEmpty)
     }
 
-    /// Elections wait only one lease length for the voter, since it may have lied about its log.
+    /// Elections wait at most one lease length for a voter that reported a longer log, since that
+    /// report may be false.
     @Test func `a voter that reported a long log and vanished blocks elections for a lease`() {
         let bench = stopped(seed: 10)
         for number in 1...2 { bench.start(number) }

@@ -70,8 +70,8 @@ import Testing
         #expect(bench.record.violations.isEmpty)
     }
 
-    /// A leaderless node's log may be outdated, so a sender that it lists as a non-voter may be the
-    /// current leader.
+    /// A node without a leader may have an outdated log, so a peer that this log shows as a
+    /// non-voter may be the current leader.
     @Test func `a node without a leader accepts non-voters, but not a jump to the last term`() {
         let bench = LockBench(seed: 62)
         bench.bootstrap(5)

@@ -6,7 +6,8 @@ import Testing
 @testable import Lock
 @testable import LockHarness
 
-/// The poll of other nodes before a new quorum is forced, and how two rival locks are resolved.
+/// Tests the poll of peers that precedes forcing a new quorum, and which quorum wins if there are
+/// two.
 @Suite struct RecoveryPollTests {
     private static let lease = LockConfiguration(profile: .local).leaseLength
 
@@ -31,8 +32,8 @@ import Testing
         return (bench, absent)
     }
 
-    /// The two nodes have different lists of voters, so each considers itself the first surviving
-    /// voter.
+    /// Two surviving nodes have different voter lists, and each comes first among the survivors in
+    /// its own list.
     @Test func `two operators who force a quorum at the same time get one lock`() throws {
         let (bench, absent) = try benchWithAnAbsentVoter(seed: 61)
         let last = try #require(leaders(of: bench).first)
@@ -123,7 +124,8 @@ import Testing
         #expect(isOne)
         #expect(leaders(of: bench).count == 1)
         #expect(bench.record.otherLocks[firsts[1 - winner]] == true)
-        // Two quorums were forced; the claims that the losing one had granted are free again.
+        // Of the two forced quorums, the one with the higher generation wins: the loser's task
+        // stops and can be claimed.
         #expect(bench.machines[firsts[winner]]?.running.count == 1)
         #expect(bench.machines[firsts[1 - winner]]?.running.isEmpty == true)
         bench.acquire(firsts[winner], [firsts[1 - winner]])

@@ -229,7 +229,8 @@ import Testing
         #expect(bench.record.violations.isEmpty)
     }
 
-    /// A node at the highest generation number could never force a new quorum, which raises it.
+    /// Forcing a new quorum raises the generation, so it would be impossible for a node that is
+    /// already at the highest generation.
     @Test func `no message can move a node to the last generation`() {
         let bench = LockBench(seed: 56)
         bench.bootstrap(3)

@@ -28,7 +28,8 @@ extension RuleSchedules {
         bench.areMachinesAlike = true
         bench.crash(4)
         bench.clone(4)
-        // Route the node's messages to this duplicate, as peers reply to whichever one sent last.
+        // Deliver node 4's messages to this duplicate, since real peers reply to the instance that
+        // they last heard from.
         bench.mailboxes[4] = 104
         bench.run(for: .seconds(3))
         claim(bench, 104)
@@ -65,7 +66,8 @@ extension RuleSchedules {
         }
         bench.crash(copy)
         bench.mailboxes = [:]
-        // Drop the original's requests, so that it can open its session only once it is the leader.
+        // Drop the original node's lock requests, so that it cannot open a session until it is the
+        // leader itself.
         _ = capture(bench, letsPass: false) { $0.from == original && isRequest($1) }
         for _ in 0..<20 where leader(of: bench) != original {
             bench.heal()
@@ -86,19 +88,21 @@ extension RuleSchedules {
 
     /// Runs every case of `Copy`.
     ///
-    /// In each, a holder is cut off but keeps running, and its duplicate opens a session.
+    /// In each, a claim's holder is cut off but keeps running, while a duplicate of that node opens
+    /// a session.
     func copyOfACutOffHolder() -> [String] {
         Copy.allCases.flatMap(copy)
     }
 
     enum Copy: CaseIterable {
-        /// The duplicate opens a session without the holder's claim, before or after the holder's
-        /// lease ends.
+        /// A duplicate of the holder opens a session that lacks the holder's claim, before or after
+        /// the holder's lease ends.
         case asksWithinTheLease, asksAfterTheLease
-        /// The duplicate finds the claim on its disk, takes it over and releases it.
+        /// A duplicate of the holder finds the claim on its copied disk, takes the claim over, and
+        /// releases it.
         case namesTheClaim
-        /// The duplicate opens a session without the holder's claim, during the task's last allowed
-        /// attempt.
+        /// During the task's last allowed attempt, a duplicate of the holder opens a session that
+        /// lacks the holder's claim.
         case asksDuringTheLastAttempt
     }
 
@@ -183,8 +187,9 @@ extension RuleSchedules {
         return bench.record.violations + (isFree ? [] : ["the task is stuck"])
     }
 
-    /// A partition puts one voter's duplicate and a second voter on one side, and the original and
-    /// the leader on the other.
+    /// Scenario: one of three voters is duplicated, and a partition leaves a majority on each side.
+    ///
+    /// One side has the original and the leader; the other has the duplicate and the third voter.
     func copyOfAVoter() -> [String] {
         let bench = bench(3)
         bench.knowsCopies = true

@@ -60,7 +60,7 @@ extension RuleSchedules {
         return bench.record.grants == 1 ? bench.record.violations : ["the lock stands still"]
     }
 
-    /// A thief and the owner both rotate one node's key, each to a different key.
+    /// Scenario: a node and a thief of its key both rotate that key, each to a different new key.
     func twoRenewOneKey() -> [String] {
         let bench = bench(3)
         let number = (1...3).first { $0 != leader(of: bench) } ?? 0

@@ -7,7 +7,8 @@ import Raft
 // MARK: - The leader
 
 extension RuleSchedules {
-    /// The leader is frozen until it is deposed, and a holder is cut off from all other nodes.
+    /// Scenario: the leader is frozen until it is deposed, while a claim's holder can reach no node
+    /// but that leader.
     ///
     /// On waking, the old leader handles the holder's renewal before it learns of the new leader.
     func renewalByADeposedLeader() -> [String] {
@@ -67,14 +68,14 @@ extension RuleSchedules {
         return bench.record.violations + problems
     }
 
-    /// While a duplicate's new session awaits its commit, the original renews its lease, and is cut
-    /// off.
+    /// Scenario: a duplicate of a node opens a session.
+    ///
+    /// Before that session is committed, the original node renews its lease and is cut off.
     func renewalWhileReplaced() -> [String] {
         let bench = bench(4, claimer: 4)
         bench.areMachinesAlike = true
         guard let machine = bench.machines[4] else { return ["no machine"] }
-        // Wait until just before the holder renews, when the last renewal that the leader granted
-        // is oldest.
+        // Wait until just before the holder's next renewal, when its lease is closest to expiry.
         let isDue = bench.run(atMost: .seconds(3)) {
             let due = machine.node?.client.renewals.due ?? .distantFuture
             return machine.node?.client.renewals.isAwaited == false
@@ -99,10 +100,11 @@ extension RuleSchedules {
             + rolledBackWithoutItsVote() + rolledBackLeader()
     }
 
-    /// A leader's disk is restored from a backup, and no node has a commit watermark to reveal
-    /// that.
+    /// Scenario: the leader's disk is restored from a backup, and no node has a commit watermark
+    /// that would reveal the rollback.
     ///
-    /// One voter has the whole log, but is slow; the other lags, and asks for votes first.
+    /// Of the two other voters, one has the whole log but is slow; the other lags, and campaigns
+    /// first.
     func rolledBackLeader() -> [String] {
         let bench = LockBench(seed: 31, configuration: configuration(leaseLength: .seconds(20)))
         bench.bootstrap(5)
@@ -159,8 +161,8 @@ extension RuleSchedules {
         bench.machines[2]?.disk = copy
         bench.heal()
         bench.start(2)
-        // For one lease after a start, a node trusts any member's report of a longer log. Run past
-        // that.
+        // For one lease length after it starts, a node trusts any peer that reports a longer Raft
+        // log. Keep claiming until that period is over.
         for _ in 0..<30 { claim(bench, 2) }
         let leads = former.filter { bench.machines[$0]?.node?.isLeader == true }
         let holds = bench.machines[4]?.running[RuleSchedules.task] != nil
@@ -168,8 +170,8 @@ extension RuleSchedules {
             + (leads.isEmpty ? [] : ["\(leads) lead, and vote no more"])
     }
 
-    /// The bootstrap node's disk is restored to when it was the only voter, and at first the node
-    /// receives no log entries.
+    /// Scenario: the bootstrap node restarts from a backup made when it was the only voter, and at
+    /// first receives no log entries.
     private func rolledBackBootstrapNode() -> [String] {
         let bench = LockBench(seed: 31, configuration: configuration(leaseLength: .seconds(60)))
         bench.bootstrap(2)
@@ -251,7 +253,8 @@ extension RuleSchedules {
         return bench.record.violations + (bench.record.gone.isEmpty ? ["nobody is gone"] : [])
     }
 
-    /// Holds back the matching answers until the lease is over, and then delivers them.
+    /// Makes machine 4 request a claim, and intercepts the matching messages to it until its lease
+    /// is over; returns them for late delivery.
     private func withLateAnswers(
         _ isWanted: @escaping (LockMessage) -> Bool
     ) -> (bench: LockBench, wires: [LockBench.Wire]) {
@@ -288,7 +291,8 @@ extension RuleSchedules {
         return bench.record.violations + (replies.isEmpty ? ["nothing came late"] : [])
     }
 
-    /// The machine sleeps through its lease; a grant is the first thing that it sees on waking.
+    /// Scenario: a machine requests a claim, is suspended until its lease ends, and receives the
+    /// grant as soon as it wakes.
     func suspend() -> [String] {
         let bench = bench(4)
         bench.acquire(4, [1])

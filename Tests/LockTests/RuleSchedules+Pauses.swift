@@ -6,8 +6,10 @@ import Model
 // MARK: - Paused tasks
 
 extension RuleSchedules {
-    /// A request to drop a paused claim is applied late, after the holder has returned and its
-    /// duplicate has replaced its session.
+    /// Scenario: a request to drop a paused claim is applied late.
+    ///
+    /// By then the holder has returned, and a duplicate of that node has replaced the holder's
+    /// session.
     func lateDrop() -> [String] {
         var driver = TableDriver()
         driver.table.mutation = configuration().mutation
@@ -37,7 +39,8 @@ extension RuleSchedules {
         return driver.notices.contains(.dropped(claim)) ? ["dropped under a valid lease"] : []
     }
 
-    /// A duplicate replaces the session of a holder that is cut off and keeps running.
+    /// Scenario: a holder is cut off but keeps running, a duplicate of it replaces its session, and
+    /// the lock is asked to drop its claim.
     func dropBesideACopy() -> [String] {
         let bench = pausingBench(4)
         claim(bench, 4)
@@ -84,7 +87,7 @@ extension RuleSchedules {
         return overlaps + (isResumed ? [] : ["the task is stuck"])
     }
 
-    /// A machine's claim, as the task table would report it for recovery.
+    /// The input for forcing a new quorum, listing this machine's claim as the task table would.
     private func attempt(of number: Int, in bench: LockBench) -> LockRecovery {
         var known = LockRecovery()
         known.attempts = [

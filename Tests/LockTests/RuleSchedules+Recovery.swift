@@ -7,10 +7,10 @@ import Raft
 // MARK: - Generations
 
 extension RuleSchedules {
-    /// Cuts a voter off, kills the two others, and forces a new quorum on the survivor.
+    /// Cuts one voter off, kills the other two, and forces a new quorum on the surviving voter.
     ///
-    /// Machine 5 holds the task, and its lease outlasts the survivor's. The recovery poll cannot
-    /// reach machine 5.
+    /// Machine 5 holds the task, with a lease that outlasts the survivor's. It is unreachable when
+    /// the survivor polls its peers.
     func recoverOnLastVoter(in bench: LockBench, knowing known: LockRecovery = LockRecovery())
         -> Int
     {
@@ -25,7 +25,8 @@ extension RuleSchedules {
         return last
     }
 
-    /// The new generation does not know of a running task, and gets a claim request for it.
+    /// Scenario: a new quorum is forced without knowledge of a running task, and another node then
+    /// requests that task's claim.
     func claimRightAfterRecovery() -> [String] {
         let bench = bench(5, claimer: 5)
         let last = recoverOnLastVoter(in: bench)
@@ -37,7 +38,8 @@ extension RuleSchedules {
         return bench.record.violations + (isFree ? [] : ["the task is stuck"])
     }
 
-    /// A message from the lost generation's leader arrives after the new generation has begun.
+    /// Scenario: after a new quorum is forced, a delayed message from the previous generation's
+    /// leader arrives.
     func messageOfALostGeneration() -> [String] {
         let bench = bench(5)
         let first = leader(of: bench)

@@ -17,7 +17,8 @@ extension RuleSchedules {
         return loseHolder(in: bench)
     }
 
-    /// The guard never gets the shorter lease, and then the daemon dies.
+    /// Scenario: the holder's lease is shortened, its frozen guard misses the new deadline, and
+    /// then its daemon dies.
     func frozenGuard() -> [String] {
         let bench = twoNodes()
         bench.machines[2]?.isGuardFrozen = true
@@ -26,7 +27,8 @@ extension RuleSchedules {
         return loseHolder(in: bench)
     }
 
-    /// The shorter lease cannot be written to disk, and the daemon restarts.
+    /// Scenario: the holder's lease is shortened, the holder fails to write that to disk, and its
+    /// daemon restarts.
     func restartWithTheLongLease() -> [String] {
         let bench = twoNodes()
         _ = dropLimits(in: bench)
@@ -57,8 +59,10 @@ extension RuleSchedules {
         return loseHolder(in: bench)
     }
 
-    /// The holder's confirmation of a short lease arrives late, after the third voter has left and
-    /// another has joined.
+    /// Scenario: the holder's confirmation of a shortened lease is delayed.
+    ///
+    /// Meanwhile the third voter leaves, which makes leases long again, and then a new third voter
+    /// joins.
     func confirmationFromBeforeALongLease() -> [String] {
         let bench = twoNodes()
         let confirmations = capture(bench, letsPass: false) { wire, message in
@@ -76,7 +80,8 @@ extension RuleSchedules {
         return loseHolder(in: bench, to: 4)
     }
 
-    /// The holder's duplicate replaces its session, confirms the short lease, and is switched off.
+    /// Scenario: a duplicate of the holder replaces the holder's session, confirms the shortened
+    /// lease, and is switched off.
     func copyConfirms() -> [String] {
         let bench = twoNodes(onPartition: .wait)
         bench.filter = { wire, message in wire.from == 2 ? nil : message }

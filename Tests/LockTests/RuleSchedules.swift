@@ -4,8 +4,9 @@ import Raft
 @testable import Lock
 @testable import LockHarness
 
-/// Scripted scenarios, one per safety rule of the lock; each returns the violations that it finds,
-/// which occur only if its rule is turned off.
+/// Scripted scenarios, one for each safety rule of the lock.
+///
+/// Each returns the violations that it finds, and must find none unless its rule is turned off.
 struct RuleSchedules {
     let rule: LockMutation
     let isBroken: Bool
@@ -73,7 +74,8 @@ struct RuleSchedules {
         return configuration
     }
 
-    /// A bench of settled machines, in which `claimer`, if any, holds the task.
+    /// A bench with a working lock on `count` machines; machine `claimer`, if given, holds the
+    /// task.
     func bench(_ count: Int, claimer: Int? = nil) -> LockBench {
         let bench = LockBench(seed: 31, configuration: configuration())
         bench.bootstrap(count)
@@ -170,8 +172,9 @@ extension RuleSchedules {
         return bench.record.violations
     }
 
-    /// An operator forgets a node, which returns and claims the task again; then the node is cut
-    /// off, and a duplicate of the forget request arrives.
+    /// Scenario: an operator forgets a node, which returns and claims the task again.
+    ///
+    /// The node is then cut off, and a delayed copy of the old forget request arrives.
     private func lateForgetOfAnEarlierInstance() -> [String] {
         let bench = LockBench(seed: 31, configuration: configuration())
         bench.partitionPolicies[RuleSchedules.task] = .wait

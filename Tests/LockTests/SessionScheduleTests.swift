@@ -356,7 +356,8 @@ import Testing
         }
     }
 
-    /// The nodes that a joiner asks for a session when no node of a three-node cluster answers.
+    /// The nodes of a three-node cluster that a joiner asks for a session, in order, if none
+    /// answers.
     private func asked(with guide: NodeID, times: Int) throws -> [NodeID] {
         let bench = bench(3)
         let members = try #require(bench.machines[1]?.node?.members.all)

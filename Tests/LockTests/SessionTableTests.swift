@@ -118,7 +118,8 @@ import Testing
         driver.apply([.acquire(request, SessionID(1))], of: node)
         let token = FencingToken(generation: 1, index: driver.index)
         let claim = ContainerID(task: request.task, token: token)
-        // A duplicate replaces the holder, which may be about to start the task.
+        // A duplicate of the holder replaces the holder's session, while the original may be about
+        // to start the task.
         #expect(
             driver.apply([open(2, keeping: [claim], after: 1, on: 2)], of: node)
                 == [.opened(kept: [], leaseLength: .seconds(5))])

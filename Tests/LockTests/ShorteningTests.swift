@@ -5,10 +5,11 @@ import Testing
 @testable import Lock
 @testable import LockHarness
 
-/// The long leases of a small cluster end soon after its third voter joins.
+/// A cluster with fewer than three voters uses long leases; they must be shortened soon after the
+/// third voter joins.
 @Suite struct ShorteningTests {
-    /// The test kills each node in turn, including the leader and nodes whose claim was granted
-    /// before the third node joined.
+    /// Each test case kills a different one of the three nodes, which covers the leader, and
+    /// holders of claims granted before the third node joined.
     @Test(arguments: [1, 2, 3])
     func `a node that dies five seconds after the third has joined is expired in one short lease`(
         victim: Int

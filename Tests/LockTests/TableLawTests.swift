@@ -88,7 +88,8 @@ import Testing
         }
     }
 
-    /// The table that forcing a new quorum rebuilds from only the held claims of `lost`.
+    /// The lock table after a new quorum is forced, rebuilt from only the claims held in the table
+    /// `lost`.
     private func withForcedQuorum(after lost: LockTable) -> LockTable {
         var recovery = LockRecovery()
         for (task, entry) in lost.entries.sorted(by: { $0.key < $1.key }) {
@@ -187,8 +188,8 @@ import Testing
         let node = NodeID(Wide128(high: 1, low: 1))
         let task = TaskID(Wide128(high: 7, low: 1))
         driver.apply([.openSession(SessionID(1), keeping: [], after: nil)], of: node)
-        // The node guesses the token that its own request will be granted. Add 2, since `replay`
-        // increments the index once more.
+        // Predict the fencing token that the next request will get. Add 2 instead of 1, since
+        // `replay` also increments the log index.
         let guess = FencingToken(generation: 1, index: driver.index + 2)
         let answers = driver.apply(
             [

@@ -207,7 +207,8 @@ import Testing
 
     // MARK: Evictions
 
-    /// A bench whose last machine looks alive but gets no log, so it cannot become a voter.
+    /// A bench whose last machine looks alive but gets no Raft messages, so it cannot become a
+    /// voter.
     private func bench(of count: Int, seed: UInt64) -> LockBench {
         let bench = LockBench(seed: seed)
         bench.filter = { wire, message in

@@ -48,7 +48,8 @@ import Testing
         #expect(try RaftMessage(decoding: longest.encoded) == longest)
         let longer = heartbeat(RaftMessage.quiescenceMax + .nanoseconds(1)).encoded
         #expect(throws: CodecError.self) { try RaftMessage(decoding: longer) }
-        // A heartbeat's quiescence (idle) interval is not encoded if zero, as in older versions.
+        // A quiescence (idle) interval of zero is omitted, so the heartbeat has the same encoding
+        // as in older versions.
         let plain = heartbeat(.zero)
         #expect(try RaftMessage(decoding: plain.encoded) == plain)
         #expect(throws: CodecError.notCanonical) {

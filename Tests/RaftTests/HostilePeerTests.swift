@@ -8,7 +8,8 @@ import Testing
 @Suite struct HostilePeerTests {
     private static let extremes: [UInt64] = [0, 1, 2, 3, .max / 2, .max / 2 + 1, .max]
 
-    /// Delivers the messages to a bootstrapped follower and leader, with timeouts in between.
+    /// Delivers `messages` to a Raft follower and, in a second run, to a leader, with timeouts in
+    /// between.
     static func suffer(_ messages: [RaftMessage]) {
         for role in [RaftEngine.Role.follower, .leader] {
             let bench = RaftBench(seed: 6)
@@ -131,7 +132,8 @@ import Testing
         #expect(bench.engines[2]?.role == .candidate)
     }
 
-    /// Until its removal is committed, the node may still lead, and may have the only complete log.
+    /// A removed node may still lead, and may have the only complete log, until its removal is
+    /// committed.
     @Test func `a removed member stays named until its removal is committed`() {
         let bench = RaftBench(seed: 1)
         bench.bootstrap([1, 2, 3])

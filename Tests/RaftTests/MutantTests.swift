@@ -3,8 +3,8 @@ import Testing
 
 @testable import Raft
 
-/// Reintroduces known bugs one at a time, and checks that each is caught by the transcript for the
-/// rule that it breaks.
+/// Switches on each known Raft bug in turn, and checks that the transcript for the broken rule
+/// catches it.
 @Suite struct MutantTests {
     /// How a mutation is detected in a transcript (a scripted Raft test with its expected output).
     enum Trace {
@@ -45,10 +45,11 @@ import Testing
     @Test(arguments: RaftMutation.allCases)
     func `each known bug is caught`(mutation: RaftMutation) throws {
         switch mutation {
-        // A transcript would miss this bug, since two leaders' snapshots are identical there.
+        // A transcript would miss this bug, since all leaders in a transcript send identical
+        // snapshots.
         case .mixesSnapshots: #expect(SnapshotTests.mixesParts(mutation: mutation))
-        // No transcript shows this bug. It needs an append that leaves stale entries at the end of
-        // the follower's log, and our leader never sends one.
+        // No transcript exposes this bug, which needs an append that leaves stale entries at the
+        // end of a follower's log. Magpie's leader never sends such an append.
         case .answersLastIndex: #expect(MutantTests.heard(mutation).acknowledged == 4)
         case .commitsUnchecked: #expect(MutantTests.heard(mutation).committed == 4)
         default: try playTranscript(with: mutation)
@@ -61,8 +62,10 @@ import Testing
         #expect(committed == 2)
     }
 
-    /// The indices that a node acknowledges and commits when its log matches the leader's up to
-    /// index 2, and the leader has committed index 4.
+    /// The log indices that a follower acknowledges and commits after an empty append.
+    ///
+    /// The follower's log matches the leader's only up to index 2, and the leader has committed
+    /// index 4.
     private static func heard(
         _ mutation: RaftMutation?
     ) -> (acknowledged: UInt64?, committed: UInt64?) {

@@ -4,7 +4,7 @@ import Model
 
 /// Checks Raft's invariants after each step and at each effect.
 ///
-/// The invariants are those of figure 3 in the Raft paper, and that a node sends only state that is
+/// It checks those in figure 3 of the Raft paper, and also that a node sends only state that is
 /// already on its disk.
 struct RaftChecker {
     private struct Place: Hashable {
@@ -22,7 +22,8 @@ struct RaftChecker {
         var commitIndex: UInt64
         var appliedIndex: UInt64
         var state: UInt64
-        /// The voters before the current step; a majority of them must store what the step commits.
+        /// The voters before the current step; an entry committed in that step must be stored by a
+        /// majority of them.
         var members: RaftMembers
     }
 

@@ -3,7 +3,8 @@ import Testing
 
 @testable import Raft
 
-/// Each test corrupts a member's memory as a bug would, in a separate process.
+/// Tests Raft's invariants by corrupting a node's in-memory state as a bug would, each time in a
+/// separate process.
 @Suite struct RaftInvariantTests {
     /// A sole voter that has committed its first two entries.
     private static func leader() -> RaftEngine {

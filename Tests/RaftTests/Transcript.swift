@@ -2,11 +2,10 @@ import Model
 
 @testable import Raft
 
-/// Plays a transcript, in which each command is followed by the changes it causes and an empty
-/// line.
+/// Plays a Raft test transcript: a text that lists commands, each followed by its state changes and
+/// an empty line.
 ///
-/// Only nodes whose state changed are shown. Nodes are named by number. The `perform…` methods
-/// define the commands.
+/// Only nodes whose state changed are shown, by number. The `perform…` methods define the commands.
 final class Transcript {
     struct Unknown: Error, CustomStringConvertible {
         let description: String

@@ -3,7 +3,8 @@ import Testing
 
 @testable import Raft
 
-/// Scripted schedules in text files, in which each command is followed by what it changed.
+/// Plays Raft transcripts: text files in which each command is followed by the state changes that
+/// it causes.
 ///
 /// `MAGPIE_REWRITE=1 swift test --filter Transcript` regenerates the files; review them as a diff.
 @Suite struct TranscriptTests {

@@ -69,7 +69,7 @@ final class BlobStoreFixture: Sendable {
 
     func advance(by time: Duration) { state.now.add(time.nanoseconds, ordering: .relaxed) }
 
-    /// Waits for pending background work, and for any work that this queues in turn.
+    /// Waits for pending background work, including any further work that it triggers.
     func settle() async {
         for _ in 1...2 { await store.sweeper.queue.run {} }
     }

@@ -89,7 +89,7 @@ import TreeFixtures
         let other = try SampleTree()
         let fixture = try await BlobStoreFixture(in: folder.path)
         for sample in [one, sharing, other] { try await fixture.storeOutputs(sample) }
-        // Asking a tree for a blob that it does not contain must not mark the tree as lost.
+        // Requesting a blob that is not part of the given tree must not mark that tree as lost.
         _ = try? await fixture.store.get(BlobDigest(of: [1]), of: other.digest)
 
         let path = "\(folder.path)/blobs/sha256/\(one.dataBlobs[0].hex)"
@@ -104,7 +104,8 @@ import TreeFixtures
         for case .damaged(let tree) in restarted.events { damaged[tree.digest] = tree }
         #expect(Set(damaged.keys) == [one.digest, sharing.digest])
         try await restarted.upload(one)
-        // These records predate the repair of tree `one`, so dropping them must not remove it.
+        // These damage reports predate the re-upload of tree `one`, so dropping the reported trees
+        // must not remove the repaired one.
         restarted.store.drop(Array(damaged.values))
         #expect(await restarted.isWhole(one))
         #expect(

@@ -73,8 +73,8 @@ import TreeFixtures
         fixture.advance(by: .seconds(3_000))
         #expect(await store.missing(stored.blobs.digests + staged.dataBlobs).isEmpty)
         store.drop([record])
-        // Blobs that stay only because they were recently reported as present do not count as used
-        // space. Otherwise the core would drop more trees to make room.
+        // An unused blob is kept for a while after the store reported it as present. It must not
+        // count as used space, or the core would drop more trees to make room.
         #expect(await fixture.usedBytes() == 0)
 
         fixture.advance(by: .seconds(3_000))

@@ -13,8 +13,8 @@ import Testing
         let queue = BlockingQueue(width: 2)
         let countKept = try await awaitUncancelable {
             var countKept = 0
-            // Repeat often: when the worker thread was the one to release the closure, about one
-            // captured object in a hundred outlived the call.
+            // Repeat often, since the original bug was a race: the worker thread released the
+            // closure, and a captured object outlived about one call in a hundred.
             for _ in 0..<10_000 {
                 weak var held: Claim?
                 do {

@@ -1,7 +1,7 @@
 import Foundation
 
-// A time limit only cancels a test's task. A continuation, a blocked thread and the runner's queues
-// ignore that, so a test that waits for one of them directly hangs in spite of its limit.
+// A time limit only cancels the test's Swift `Task`. Continuations, blocked threads and the
+// runner's queues ignore cancellation, so a test that waits for them directly hangs past its limit.
 
 /// Waits for the value that `start` passes to its callback; `nil` once the test is canceled.
 func awaitCallback<Value: Sendable>(
@@ -25,8 +25,8 @@ func awaitBlocking<Value: Sendable>(
     return try result.get()
 }
 
-/// Runs code that ignores cancellation in a task of its own, which is abandoned when the test is
-/// canceled.
+/// Runs `body`, which ignores cancellation, in a separate Swift `Task`, and stops waiting for it
+/// when the test is canceled.
 func awaitUncancelable<Value: Sendable>(
     _ body: @escaping @Sendable () async throws -> Value
 ) async throws -> Value {

@@ -53,8 +53,9 @@ struct CheckpointScopeTests {
         }
     }
 
-    /// A file name too long for an overlay mount to rename, which forces the runner to copy inputs
-    /// that contain it.
+    /// A file name too long to be renamed on an overlay mount.
+    ///
+    /// The runner must copy, instead of mount, any input tree with such a name.
     private static let longName = String(repeating: "x", count: 240)
 
     private func inputs(_ script: String, isCopied: Bool, _ bench: RunnerBench) throws -> FileTree {
@@ -133,8 +134,8 @@ struct CheckpointScopeTests {
             defer { close(notices) }
             let input = (work.inputLayers.first ?? work.root) + "/data/old/c"
             try #require(inotify_add_watch(notices, input, UInt32(IN_OPEN)) >= 0)
-            // The filter must see only changed paths, because a rank adds each one to its
-            // checkpoint.
+            // The filter closure must be called only for changed paths, because a rank's filter
+            // adds every path that it sees to the rank's checkpoint.
             let tree = try first.tree { path, _ in
                 #expect("\(path)" != "untouched")
                 return .include

@@ -18,8 +18,10 @@ struct CheckpointTests {
         let spec: TaskSpec
         let checkpoint: CheckpointSpec
 
-        /// A checkpoint interval longer than any test, so that the runner never classifies a file
-        /// as a log for staying open a whole interval.
+        /// A checkpoint interval longer than any test.
+        ///
+        /// The runner treats a file that stays open for a whole interval as a log, which this
+        /// prevents.
         static let long = Duration.seconds(3_600)
 
         init(
@@ -112,8 +114,8 @@ struct CheckpointTests {
         async throws
     {
         try await RunnerBench.run { bench in
-            // An overlay mount cannot rename such a long path, so this file forces the inputs to be
-            // copied.
+            // This file's path is too long to be renamed on an overlay mount, so the runner must
+            // copy the inputs instead of mounting them.
             let long = "; touch \(String(repeating: "x", count: 240))"
             let inputs = try bench.upload(Self.project + (kind == "copied" ? long : ""))
             func job(_ script: String, from start: FileTree?) async throws -> Job {

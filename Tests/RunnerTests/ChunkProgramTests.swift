@@ -130,8 +130,8 @@ import Testing
             #expect(isTailExact && cut.missingSizes[0] > 0)
         }
         #expect(parse(tail, count: 3, isResumed: true).missingSizes == [0, 0, 0])
-        // Parse only the tail of a log that breaks off, as if the chunk was killed in its last
-        // member.
+        // Parse only the tail of a truncated log, as if the chunk was killed while its last array
+        // member ran.
         let killed = parse(Array(bytes.dropLast(10_000).suffix(64 << 10)), count: 3)
         #expect(killed.log.ends == whole.log.ends.prefix(2) + [nil] && killed.log.running == 2)
     }

@@ -18,8 +18,9 @@ struct ContainerDeviceTests {
         Device(resource: "gpu", name: "nvidia.com/gpu=\(name)")
     }
 
-    /// A script that creates fake devices and a CDI spec like those of nvidia-ctk, with a hook that
-    /// fails where the real one would.
+    /// A script that creates fake devices and a CDI spec like those of nvidia-ctk.
+    ///
+    /// The spec's fake hook fails under the same conditions as NVIDIA's hook.
     private static let script = #"""
         mkdir cdi; mknod -m 666 nvidiactl c 60 255; mknod -m 666 nvidia0 c 60 0
         mknod -m 660 nvidia1 c 60 1; echo driver >libcuda

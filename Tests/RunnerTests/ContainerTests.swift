@@ -34,7 +34,7 @@ struct ContainerTests {
                 return
             }
             #expect(missing.code == 127)
-            // The log is empty, not missing, so that a follower sees its end.
+            // The log must exist, though empty, so that a client that follows it reaches the end.
             let log = await bench.runner.readLog(id, from: .at(.beginning), waitAtMost: .zero)
             #expect(log?.isEnd == true)
             guard

@@ -50,8 +50,8 @@ import Testing
                 try Files.write([], to: "/proc/\(program)/root/dev/shm/go")
                 #expect(try await bench.end(of: hog) == .endUnwritten)
                 try await bench.leavesNothing(hog)
-                // With free space again, a killed monitor must be reported as dead, and not as a
-                // full disk.
+                // Now that the disk has space, a killed monitor must be reported as `monitorDied`,
+                // and not blamed on a full disk.
                 let other = bench.newID()
                 try await bench.start(other, TaskSpec(command: ["sleep", "1000"]))
                 kill(try #require(bench.paths(other).monitor), SIGKILL)

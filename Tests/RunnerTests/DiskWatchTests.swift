@@ -133,8 +133,8 @@ struct DiskWatchTests {
         } _: { bench in
             let id = bench.newID()
             _ = try await bench.finish(id, .uncapped("sh", "-c", "yes | head -c 4M"))
-            // A new log is kept whole for a while for its first reader. Restart that period, in
-            // case the task took long.
+            // A new log is not trimmed for a while, so that its first reader gets all of it.
+            // Restart that period, in case it expired while the task ran.
             bench.rotator.withFollowers { $0.expect(in: id, at: .now, isAwaited: true) }
             bench.rotator.trimNow(id, toAtMost: .max)
             let bound = (5 << 20) + RunnerConfiguration.logAwaitedSizeBytesMax
@@ -149,9 +149,9 @@ struct DiskWatchTests {
         ContainerID(task: TaskID(Wide128(high: 1, low: $0)), token: .zero)
     }
 
-    /// Each row has the disk's state before and after, and the index of the task to blame.
+    /// Each row gives an earlier and a later disk measurement, and the index of the task to blame.
     ///
-    /// A state is the free space and the disk use of two tasks, in MiB.
+    /// A measurement lists the free space, then the disk use of each of two tasks, in MiB.
     @Test(
         arguments: [
             ([2_000, 0, 0], [1_200, 800, 0], nil), ([2_000, 0, 0], [1_000, 100, 900], 1),

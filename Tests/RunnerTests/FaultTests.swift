@@ -155,7 +155,7 @@ struct FaultTests {
 
     /// Runs `body` with a mountable directory `data`, and a wrapper script in place of `program`.
     ///
-    /// When called with `word`, the wrapper replaces `data` with a symlink to `/`.
+    /// If its arguments include `word`, the wrapper replaces `data` with a symlink to `/`.
     private func swapping(
         _ program: WritableKeyPath<RunnerConfiguration, String>, _ real: String, on word: String,
         _ body: (RunnerBench, String) async throws -> Void
@@ -234,7 +234,8 @@ struct FaultTests {
         }
     }
 
-    /// Checking a volume may hang forever, so it happens before a creation slot is taken.
+    /// Checking a volume may hang forever, so the check must not hold one of the limited slots for
+    /// creating containers.
     @Test func `what a task asks for is checked without holding up others`() async throws {
         try await RunnerBench.run { bench in
             let creates = bench.part(ContainerMaker.self).turns
@@ -380,8 +381,8 @@ struct FaultTests {
             #expect(!isMounted(disk, for: "\(monitor)"))
             #expect(isMounted(bench.paths(id).rootfs, for: "\(monitor)"))
             #expect(!isMounted(bench.paths(id).rootfs, for: "self"))
-            // A mount that the host adds later would be writable, so it may appear only in the
-            // writable volume, and not in the read-only one.
+            // A mount that the host adds later stays writable inside a container. So it must
+            // propagate into the writable volume only, not into the read-only one.
             try #require(mount("tmpfs", volume + "/later", "tmpfs", 0, "") == 0)
             #expect(isMounted("/mnt/later", for: "\(program)"))
             #expect(!isMounted("/v/later", for: "\(program)"))
@@ -404,8 +405,8 @@ struct FaultTests {
             let id = bench.newID()
             try await bench.start(id, spec)
             try await bench.wrote(id)
-            // Count the live processes here, since the cgroup's counter includes forks that the
-            // kernel is about to refuse.
+            // Count the live processes directly, since the cgroup's PID counter also includes forks
+            // that the kernel is about to refuse.
             for _ in 0..<50 {
                 let living = Set(bench.processes(id)).filter(ContainerProcess.isRunning)
                 #expect((1...24).contains(living.count))
@@ -419,7 +420,8 @@ struct FaultTests {
 
     /// A command that allocates 200 MiB in a single process.
     ///
-    /// In a pipeline, the other process would keep allocating, and could get the shell killed too.
+    /// It avoids a pipeline, whose second process would keep allocating after the first is
+    /// OOM-killed, and could get the shell killed too.
     static let hog = "dd if=/dev/zero of=/dev/null bs=200M count=1"
 
     struct Hog: CustomTestStringConvertible, Sendable {
@@ -432,7 +434,8 @@ struct FaultTests {
         Hog(
             script: "head -c 200M /dev/zero | tail",
             status: Model.ExitStatus(code: 137, wasOutOfMemory: true)),
-        // A failure after a child's OOM kill counts as out of memory.
+        // If the program fails after one of its children was OOM-killed, the task counts as out of
+        // memory.
         Hog(
             script: "\(FaultTests.hog); exit 3",
             status: Model.ExitStatus(code: 3, wasOutOfMemory: true)),

@@ -3,7 +3,8 @@ import Testing
 
 @testable import Runner
 
-/// The chunks of an array get first process IDs that are far apart, however many chunks there are.
+/// Checks that an array's chunks start numbering their processes at widely spaced IDs, for any
+/// number of chunks.
 @Suite struct FirstProcessIDTests {
     @Test(arguments: [2, 3, 100, 1_000, 5_000])
     func `chunks are at least half as far apart as they could be`(count: Int) {

@@ -5,8 +5,9 @@ import Testing
 
 /// How a node parses the output of `nvidia-smi -q -x`.
 @Suite struct GPUCensusTests {
-    /// A fake `nvidia-smi` report with one GPU per argument, which holds that GPU's extra XML;
-    /// minor numbers count down from 7.
+    /// A fake `nvidia-smi` report; each argument is the extra XML of one GPU.
+    ///
+    /// The GPUs' minor numbers count down from 7.
     private func report(_ cards: String...) -> DriverReport {
         let body = cards.enumerated().map { index, fields in
             "<gpu id=\"x\">\n\t<uuid>GPU-\(index)abc</uuid>\n\t<minor_number>\(7 - index)</minor_number>\(fields)</gpu>"

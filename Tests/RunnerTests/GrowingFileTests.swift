@@ -6,8 +6,8 @@ import Testing
 
 @testable import Runner
 
-/// Tests that checkpoints treat a file as a log if it was only appended to for a whole interval,
-/// even if it is often reopened.
+/// Tests that checkpoints classify a file as a log after a whole checkpoint interval of appends
+/// only, even if the file is often reopened.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct GrowingFileTests {
     private typealias Job = CheckpointTests.Job

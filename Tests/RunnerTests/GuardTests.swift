@@ -224,8 +224,8 @@ struct GuardTests {
             let guardian = try #require(bench.guardProcess)
             let runner = bench.runner
             runner.shutdown()
-            // After shutdown, requests to the guard must fail. A container that ends or is created
-            // during shutdown still causes such requests.
+            // Requests to the guard must fail after shutdown. They can still occur, if a container
+            // ends or is created during the shutdown.
             #expect(bench.guards.killing.current == nil)
             #expect(throws: RunnerError.self) {
                 try bench.guards.killing.open(isLeaseBound: false)
@@ -321,8 +321,8 @@ struct GuardTests {
         }
     }
 
-    /// A daemon may be killed after launching the runtime's `start`, which then runs only after the
-    /// next daemon has recovered.
+    /// A daemon may be killed just after it spawns the OCI runtime's `start` command, and that
+    /// command may not run until the next daemon has adopted the container.
     @Test func `an earlier daemon's pending start cannot start the container later`() async throws {
         try await RunnerBench.run { bench in
             let runner = bench.runner

@@ -348,7 +348,8 @@ import Testing
         let names = ["a", "a/b", "a/..", ".", "a/b/c", ".wh.a", "a/.wh..wh..opq", "l", "l/x"]
         for _ in 0..<40 {
             let folder = try TemporaryFolder()
-            // Limit the link targets, so that an escape from the root stays in the test's folder.
+            // Use only link targets within the test's folder, in case a link escapes the unpacked
+            // root.
             let targets = ["a", "..", "../..", "l", "a/b", folder.path, "."]
             let layers = (0..<3).map { _ in
                 TarBuilder.archive { builder in

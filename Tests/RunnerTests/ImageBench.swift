@@ -101,7 +101,8 @@ final class ImageBench: Sendable {
         return "\(path)/\(folder)"
     }
 
-    /// Writes an image layout with one image for this machine and one for another, below an index.
+    /// Writes an OCI layout whose index lists two images: one for this machine's architecture, and
+    /// one for another.
     func manyPlatforms(_ folder: String, here: [UInt8], elsewhere: [UInt8]) throws -> String {
         var manifests: [(manifest: [UInt8], platform: String)] = []
         for (layer, architecture) in [(elsewhere, "s390x"), (here, Platform.architecture)] {

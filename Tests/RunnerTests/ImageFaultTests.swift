@@ -110,8 +110,8 @@ import Testing
         let error = try #require(
             await #expect(throws: ImageError.self) { try await store.unpack(image) })
         #expect(error.code == .noSpace)
-        // Retry, since the removed file's space may be freed late: a child that another test spawns
-        // holds this process's open files until it calls exec.
+        // Retry, since the removed file's space may be freed late: another test's child process
+        // inherits all open files, and holds them until it calls exec.
         try await eventually("the space is back") {
             guard Files.names(in: "\(store.directory)/work").isEmpty,
                 let space = DiskSpace(of: store.directory)

@@ -17,8 +17,8 @@ import Testing
         return bench.text(try await bench.store.unpack(image), "word")
     }
 
-    /// The lengths cut the archive before the file's padding, inside it, before the end blocks,
-    /// inside the first end block, and after it.
+    /// The lengths truncate the tar archive before and inside the last file's padding, and before,
+    /// inside and after the first end-of-archive block.
     @Test(arguments: [516, 700, 1_024, 1_200, 1_536])
     func `a layer may end anywhere after its last file's bytes`(length: Int) async throws {
         #expect(try await word([Array(Self.whole.prefix(length))]) == "here")

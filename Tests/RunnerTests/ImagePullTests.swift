@@ -124,7 +124,8 @@ struct ImagePullTests {
             registry.reference("tool:1"), access: registry.access)
         let root = try await bench.store.unpack(pulled)
         #expect(bench.text(root, "here") == "yes")
-        // Importing the layout directly selects the same image; only a registry compresses layers.
+        // Importing the OCI layout directly must select the same image as the pull, except that the
+        // registry's layers are compressed.
         let imported = try await bench.store.import(layout, as: imageName("tool"))
         #expect(bench.text(try await bench.store.unpack(imported), "here") == "yes")
     }

@@ -7,7 +7,8 @@ import Testing
 @testable import Runner
 @testable import Stores
 
-/// Pulls from a registry that is slow, fails now and then, or has more than one plain image.
+/// Tests pulling from a registry that is slow, fails intermittently, or serves something other than
+/// a single plain image.
 @Suite(
     .sharesCore, .serialized, .timeLimit(.minutes(30)),
     .enabled(if: ScriptedRegistry.isPossible, "pulling needs the package skopeo"))

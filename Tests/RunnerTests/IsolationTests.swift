@@ -9,8 +9,8 @@ import Testing
 /// What a task sees of the machine, looked at from inside real containers.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct IsolationTests {
-    /// A script that prints a `name: value` line for each privilege that a container should not
-    /// have.
+    /// A script that prints `name: value` lines about its capabilities, devices and mounts, to
+    /// reveal excess privileges.
     static let look = """
         for name in CapInh CapPrm CapEff CapBnd CapAmb NoNewPrivs Seccomp; do
             echo $name: $(sed -n "s/^$name:[[:space:]]*//p" /proc/self/status)
@@ -54,11 +54,10 @@ struct IsolationTests {
         private static let (keyctl, bpf) = (250, 321)
     #endif
 
-    /// The script's output for a default task, which matches podman's defaults except that podman
-    /// allows keyrings.
+    /// The expected output of the script `look` in a task with default options.
     ///
-    /// Creating a user namespace is allowed: it grants nothing outside, and browser sandboxes need
-    /// it.
+    /// It matches podman's defaults, except that podman allows keyrings. Creating a user namespace
+    /// is allowed: that grants nothing outside the namespace, and browser sandboxes need it.
     private static let expected = """
         CapInh: 0000000000000000
         CapPrm: 00000000800405fb

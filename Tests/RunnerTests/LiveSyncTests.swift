@@ -82,8 +82,7 @@ struct LiveSyncTests {
         }
     }
 
-    /// How a tree's listing shows the marker that flags the stored copy of the file `model` as
-    /// outdated.
+    /// The entry in a tree's listing that marks the stored copy of the file `model` as outdated.
     private static let mark = ".magpie/unfinished/model="
 
     @Test(arguments: [false, true])
@@ -91,8 +90,8 @@ struct LiveSyncTests {
         async throws
     {
         try await RunnerBench.run { bench in
-            // An overlay mount cannot rename such a long path, so this file forces the inputs to be
-            // copied.
+            // This file's path is too long to be renamed on an overlay mount, so the runner must
+            // copy the inputs instead of mounting them.
             let long = isCopied ? "; touch \(String(repeating: "x", count: 240))" : ""
             let inputs = try bench.upload("echo 0 | tee gone back; echo '*.png' >.gitignore" + long)
             let job = try await Job(
@@ -231,8 +230,8 @@ struct LiveSyncTests {
     @Test func `a named folder that is never quiet stays whole, and is reported`() async throws {
         try await RunnerBench.run { bench in
             let start = try bench.upload("mkdir ckpt; echo 1 | tee ckpt/a >ckpt/b")
-            // Keep replacing the open file, so that the folder is always being written, but the
-            // runner never classifies the file as a log.
+            // Keep replacing the open file with a new one. The folder is then never quiet, yet no
+            // file stays open long enough to count as a log.
             let script = """
                 exec 3>ckpt/b; echo 2 | tee nb ckpt/a; touch /gate/at1
                 while :; do exec 4>ckpt/next; mv ckpt/next ckpt/b; exec 3>&4; sleep 0.05; done

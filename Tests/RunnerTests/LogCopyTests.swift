@@ -86,7 +86,7 @@ import Testing
         #expect(lines(copy.read(from: .lastLines(2, of: nil))) == ["50", "60"])
         #expect(lines(copy.read(from: .lastLines(0, of: nil))) == [])
         #expect(lines(copy.read(from: .lastLines(99, of: nil))) == ["10", "20", "30"])
-        // Lines of the other stream are returned too; the caller filters them out.
+        // A request for stdout lines also returns stderr lines; the caller filters those out.
         #expect(lines(copy.read(from: .lastLines(1, of: .stdout))) == ["40", "50", "60"])
         #expect(LogCopy(excerpts: []).read(from: .lastLines(1, of: nil)) == nil)
     }

@@ -33,8 +33,8 @@ import Testing
         followers.expect(in: id, at: start)
         #expect(followers.expire(at: start) == [])
         followers.note(id, isLarge: true)
-        // A large log is checked again even when it has no readers, since that is when it must be
-        // trimmed.
+        // `expire` keeps returning a large log after its readers are gone, since the log must then
+        // be trimmed.
         let end = start + LogFollowers.delayMax
         #expect(followers.expire(at: end) == [id])
         #expect(followers.expire(at: end) == [id])
@@ -65,7 +65,7 @@ import Testing
         let end = start + LogFollowers.delayMax
         #expect(followers.place(in: id, at: end - .nanoseconds(1)) == .beginning)
         #expect(followers.place(in: id, at: end) == nil)
-        // Once the first reader arrives, the log is kept from its position, not from the beginning.
+        // Once the first reader arrives, the log is retained only from that reader's position on.
         followers.read(chunk(0, 1), of: id, from: .at(.beginning), at: start)
         followers.read(chunk(1, 2), of: id, from: .at(place(1)), at: start)
         #expect(followers.place(in: id, at: start) == place(1))

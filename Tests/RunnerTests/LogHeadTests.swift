@@ -20,7 +20,8 @@ struct LogHeadTests {
         try Files.write(Array(records.joined().utf8), to: path)
     }
 
-    /// Reads until the first empty excerpt, as a reader that does not follow the log would.
+    /// Reads a log until the first empty excerpt, as without `--follow`; returns each line up to
+    /// its first comma, and "gap" for each gap.
     private func words(from start: LogStart, _ read: (LogStart) async -> LogChunk?) async throws
         -> [String]
     {

@@ -15,8 +15,8 @@ import Testing
             ([[1, 0, 0, 1], [1, 0, 200, 201]], 1),
             // Memory use spikes between two readings.
             ([[1, 0, 200, 201], [1, 0, 200, 290]], 90),
-            // The page cache is dropped after the kernel's peak is read (this row), or before (the
-            // next row).
+            // The page cache is dropped just after the kernel's peak counter is read (first row
+            // below), or just before (second row).
             ([[1, 0, 200, 201], [1, 0, 0, 201], [1, 0, 0, 201]], 1),
             ([[1, 0, 190, 191], [1, 0, 0, 201]], 11),
             // The task is at its memory limit, so the kernel's peak cannot rise any more.

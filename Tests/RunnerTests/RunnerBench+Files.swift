@@ -30,8 +30,9 @@ extension RunnerBench {
         return tree
     }
 
-    /// Changes a spec to run in a small image that uses the host's `/usr`, and has a program in its
-    /// working directory.
+    /// Returns `spec`, changed to run in a small test image.
+    ///
+    /// The image uses the host's `/usr`, and its working directory contains the program `server`.
     func inImage(_ spec: TaskSpec, _ settings: String) async throws -> TaskSpec {
         let files = try ImageBench()
         try files.shell(

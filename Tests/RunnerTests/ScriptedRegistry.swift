@@ -28,8 +28,8 @@ final class ScriptedRegistry: Sendable {
 
     static let isPossible = Programs.locate("skopeo") != nil
 
-    /// Starts a registry in which every tag resolves to the layout's manifest, or to its
-    /// `index.json` if it has several.
+    /// Starts a registry in which every tag resolves to the OCI layout's only manifest, or to
+    /// `index.json` if the layout has several manifests.
     init(
         _ layout: String, as repository: String = "tool",
         script: @escaping @Sendable (String, Int) -> Answer = { _, _ in .usual }
@@ -78,7 +78,8 @@ final class ScriptedRegistry: Sendable {
         var buffer = [UInt8](repeating: 0, count: 16 << 10)
         let count = read(connection, &buffer, buffer.count)
         let words = String(decoding: buffer[..<max(count, 0)], as: UTF8.self).split(separator: " ")
-        // A request that is not a GET is the client trying TLS first, so refuse it.
+        // Anything but a GET is a TLS handshake, which the client tries before plain HTTP. Refuse
+        // it.
         guard words.count > 1, words[0] == "GET" else { return send(400, [], to: connection) }
         let path = String(words[1])
         let earlier = heard.withLock { paths in

@@ -50,7 +50,8 @@ struct StopTests {
         try await RunnerBench.run { bench in
             let ids = [bench.newID(), bench.newID(), bench.newID()]
             for id in ids { try await bench.start(id, TaskSpec(command: ["sleep", "1000"])) }
-            // Make writing one container's end cause fail. The container must still end.
+            // Prevent one container's end-cause file from being written. That container must still
+            // be killed.
             try Files.makeDirectory(bench.paths(ids[1]).endCauseFile + ".new")
             for id in ids[..<2] {
                 bench.runner.perform(id, .noteEnd(.handedBack))
@@ -105,10 +106,11 @@ struct StopTests {
         }
     }
 
-    /// When a PID namespace's init dies, it may take long to kill the other processes.
+    /// After a PID namespace's init is killed, the namespace's other processes may live on for a
+    /// while.
     ///
-    /// The test simulates that by freezing init. It needs cgroup v1, since only v1 keeps a killed
-    /// process frozen.
+    /// The test prolongs that time by freezing init. It needs cgroup v1, since only v1 keeps a
+    /// killed process frozen.
     @Test(
         .enabled(if: RunnerBench.hasGroups, "an ordinary user has no control groups"),
         .enabled(if: !Cgroups().isUnified, "the freezer of control groups v1 is needed"))

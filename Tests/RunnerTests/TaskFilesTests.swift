@@ -10,7 +10,8 @@ import Testing
 /// What ordinary programs expect to find in a container.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct TaskFilesTests {
-    /// A task in the bench's own root file system, which stands for an image.
+    /// A spec that runs `script` with the folder `root` as its root file system, in place of an
+    /// image.
     private func inImage(_ root: String, _ script: String) -> TaskSpec {
         var spec = TaskSpec.uncapped("sh", "-c", script)
         spec.rootfs = .directory(root)

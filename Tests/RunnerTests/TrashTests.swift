@@ -69,8 +69,8 @@ import Testing
 extension BlockingQueue {
     /// Runs `body` while this serial queue is blocked.
     ///
-    /// If `body` waits for the queue, the block times out and the test fails instead of
-    /// deadlocking.
+    /// The queue is unblocked after a timeout, so a `body` that waits for it fails the test instead
+    /// of deadlocking.
     func whileHeld(_ body: () throws -> Void) rethrows {
         let gate = DispatchSemaphore(value: 0)
         let hasExpired = Atomic(false)

@@ -5,7 +5,7 @@ import Testing
 
 @testable import Runner
 
-/// A log is not trimmed past what its reader has read.
+/// Trimming a log keeps the output that its reader has not read yet.
 ///
 /// These tests need root, and are reported as skipped without it.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))

@@ -39,7 +39,7 @@ struct UserNamespaceTests {
                 #expect(users == Array(repeating: first, count: 4) && first >= 1 << 30)
                 #expect(numbers("Gid", of: process) == users)
                 owners.insert(first)
-                // Init runs under a different UID, so that the task has no power over it.
+                // The container's init process has its own UID, so that the task cannot control it.
                 let sandbox = try #require(bench.paths(id).sandbox)
                 #expect(numbers("Uid", of: sandbox.process).first != first)
             }
@@ -93,8 +93,8 @@ struct UserNamespaceTests {
                     00000000800405fb
 
                     """), "\(text)")
-            // Files are stored on disk with the container's unmapped IDs, so they stay valid if it
-            // later gets another ID range.
+            // Files on disk have the owner IDs as seen inside the container, so they stay valid if
+            // the container is later mapped to another range of host IDs.
             var status = stat()
             #expect(stat("\(bench.paths(id).layer)/upper/srv/x", &status) == 0)
             #expect(status.st_uid == 33 && status.st_gid == 33)

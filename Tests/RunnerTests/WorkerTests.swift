@@ -156,7 +156,8 @@ struct WorkerTests {
         try await RunnerBench.run { bench in
             for (wrapper, step) in [
                 ("trap 'sleep 1; exit 0' TERM;", "1"), ("", "2"),
-                // For a second the wrapper has an empty environment, like any exiting process.
+                // The wrapper has an empty environment for one second, which mimics a process that
+                // is exiting.
                 ("trap 'exec env -i sleep 1' TERM;", "1"),
             ] {
                 let job = try await start(
@@ -217,8 +218,8 @@ struct WorkerTests {
         async throws
     {
         try await RunnerBench.run { bench in
-            // The save's mtime must be later than the restart. Sleep first, since an mtime can lag
-            // by one clock tick.
+            // The checkpoint file's mtime must be later than the workers' restart. Sleep before
+            // writing it, since an mtime can lag by one clock tick.
             let save = "pause 2; sleep 0.05; echo 2 >ckpt/step; pause 3"
             let job = try await start(
                 bench, "touch linger; RESTARTS=1 exec python3 torchrun sh worker",

@@ -62,7 +62,8 @@ import Testing
         }
         #expect(backoff() > .zero)
         pair.tell(0, .request(RequestID(51), .forget(holder)))
-        // Once the holder is forgotten there is no backoff, whatever this node's rank for the task.
+        // Once an operator has forgotten the holder, this node has no backoff for the task,
+        // whatever its steal rank.
         #expect(backoff() == .zero)
         pair.run(for: .seconds(15))
         let status = try #require(pair.nodes[0].task(AbsenceTests.task))

@@ -12,7 +12,8 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Which chunks one node starts, even when its table lags behind the lock.
+/// Tests which of an array's chunks a node starts, including when its task table lags behind the
+/// lock.
 @Suite struct ArrayGateTests {
     private static let id = FileCluster.task(1)
     private static let wholeNode = Resources(cpuMillis: 4_000, memoryBytes: 1 << 20)
@@ -154,7 +155,8 @@ import Testing
     func `a free slot is refilled without a steal delay`(parallel: Int) throws {
         let spec = Self.array(40, parallel: parallel, isLarge: true)
         var rig = try start(spec, policy: .proportional())
-        // Run a second task, since an idle node would have no steal delay anyway.
+        // Keep the node loaded with a second task: an idle node never has a steal delay, so the
+        // test would prove nothing.
         var small = TaskSpec(command: ["sleep"])
         small.resources = .zero
         try #require(rig.submit(small, id: FileCluster.task(2)) != nil)
@@ -201,8 +203,8 @@ extension NodeRig {
         }
     }
 
-    /// Completes a chunk of the first array without advancing time, if the node has requested its
-    /// container.
+    /// Runs a chunk of array 1 to success without advancing time; does nothing unless the node has
+    /// asked to create the chunk's container.
     fileprivate mutating func finish(chunk number: Int) {
         let task = PartNames(array: FileCluster.task(1)).id(ofChunk: number)
         guard let id = creates(of: task).last else { return }

@@ -31,8 +31,8 @@ import Testing
             cluster.starts.filter { !ended.contains($0.id) && cluster[$0.node].core != nil }
         }
 
-        /// Ends the running chunks and advances time, with `failed` giving each chunk's failed
-        /// members.
+        /// Ends all running chunks and advances time; `failed` maps a chunk's number to the
+        /// positions of its failed array members.
         func finishRunning(failed: (Int) -> [Int] = { _ in [] }) throws {
             let running = running
             runningCountMax = max(runningCountMax, running.count)

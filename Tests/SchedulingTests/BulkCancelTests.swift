@@ -47,7 +47,8 @@ import Testing
         cluster.run(for: .seconds(5))
         let (entries, started) = (try cluster.node(0) { $0.lockAppliedIndex }, cluster.starts.count)
         let request = cluster.ask(0, sweep)
-        // One event cancels one page of tasks. A task submitted after the request is not canceled.
+        // The node cancels one page of tasks per event. A task submitted after the request is not
+        // canceled.
         #expect(cluster.state(12) == .canceled && cluster.state(2_500) == .queued)
         cluster.insert(3_000...3_000, at: 0) { _ in labeled(FileCluster.plain()) }
         obeyStops(in: cluster)
@@ -71,8 +72,8 @@ import Testing
         cluster.insert(1...30, at: 1) { _ in labeled(FileCluster.plain(on: 0)) }
         cluster.run(for: .seconds(5))
         let started = cluster.starts
-        // Keep the cancels from node 0: block both its table updates and node 1's requests to the
-        // lock.
+        // Hide the canceled state from node 0: drop table updates to node 0, and lock messages from
+        // node 1.
         cluster.loses = { sender, receiver, packet in
             receiver == 0 && packet.hasPrefix("table") || sender == 1 && packet.hasPrefix("lock")
         }

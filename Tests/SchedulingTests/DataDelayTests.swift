@@ -20,7 +20,7 @@ import Testing
         return tree
     }
 
-    /// A task with this input tree that fills a node, unless `cpuMillis` is lower.
+    /// A spec with `tree` as its inputs; the default `cpuMillis` fills a whole node.
     private func spec(_ tree: FileTree, cpuMillis: UInt32 = 1_000, samples: [UInt32]? = nil)
         -> TaskSpec
     {
@@ -169,8 +169,10 @@ import Testing
         #expect(try cluster.node(2) { $0.executor.supervisor.claims().count } == 8)
     }
 
-    /// Each array member runs for only a second. With `parallelMax` 2, no single one is queued long
-    /// enough to outlast the claim delay of a node that lacks the data.
+    /// Each array member runs for only a second.
+    ///
+    /// So with `parallelMax` 2, each leaves the queue before the steal delay of a node without the
+    /// data has passed. The array must spread anyway.
     @Test(arguments: [(parallelMax: 1, spreads: false), (2, true), (4_096, true)])
     func `an array spreads when the nodes with its data do not keep up`(
         parallelMax: Int, spreads: Bool

@@ -16,7 +16,8 @@ import Testing
     private let tree = FileTree(
         digest: FileCluster.tree(1).digest, sizeBytes: 20_000 << 20, entryCount: 1)
 
-    /// A cluster in which node 0 alone has the data set, and is full with task 1.
+    /// A cluster in which only node 0 has the data set, and task 1 uses all of that node's
+    /// capacity.
     private func busyCluster(for seconds: Int = 0) throws -> FileCluster {
         let cluster = try FileCluster(3, mutation: .skipsRepair)
         cluster.put(tree, as: "set")

@@ -13,7 +13,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// When a task with dependencies starts, and how it ends when it can't.
+/// Tests when a task with dependencies starts, and its outcome if they cannot be met.
 @Suite struct DependencyTests {
     private let parent = FileCluster.task(1)
 
@@ -160,8 +160,8 @@ import Testing
             let (task, table) = (TableBench.task(number), bench.replicas[0].table)
             return graph.update(task, table.record(task), table).decided
         }
-        // Task 5,000 depends on tasks 1 to 4,096. A chain of 10,000 tasks follows it, and these
-        // also depend on task 1.
+        // Task 5,000 depends on tasks 1 to 4,096. Each of the next 10,000 tasks depends on its
+        // predecessor and, from task 5,002 on, also on task 1.
         for number in 1...4_096 as ClosedRange<UInt64> { bench.submit(number) }
         bench.submit(5_000, after: Array(1...4_096))
         bench.submit(5_001, after: [5_000])

@@ -11,7 +11,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// An array's counts are final when it ends, whenever its members are canceled.
+/// An ended array's member counts never change, no matter when its members are canceled.
 @Suite struct FinalCountTests {
     private let id = FileCluster.task(1)
     private let parent = FileCluster.task(2)
@@ -37,7 +37,8 @@ import Testing
         try #require(kind == .failed)
     }
 
-    /// Expects that array member 3 was canceled individually, and the others with the array.
+    /// Expects that array member 3 was canceled individually, and the other members by the cancel
+    /// of the whole array.
     private func expectEnd(at index: Int, _ cluster: FileCluster) throws {
         let status = try cluster.status(id, at: index)
         #expect(status.state == .canceled && !status.isUnconfirmed)

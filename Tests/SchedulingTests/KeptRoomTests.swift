@@ -94,8 +94,8 @@ import Testing
         #expect(passed.keeperCount == nodes)
     }
 
-    /// The large task must be chosen even though enough older tasks to fill one queue scan also fit
-    /// the empty node.
+    /// The large task must be chosen, even though the scan window is full of older tasks that also
+    /// fit on the empty node.
     @Test func `the task that room was kept for gets it`() throws {
         var stealer = Stealer(policy: .none, capacity: BusyNode.capacity)
         stealer.reserve(BusyNode.capacity)
@@ -124,8 +124,8 @@ import Testing
             at: .zero + time, generator: SeededGenerator(seed: 1))
     }
 
-    /// Queues a much later small task, and returns the oldest task of each size that it would
-    /// overtake.
+    /// Queues a small task at a much later time; returns the oldest task of each size among those
+    /// queued at least `lead` before it.
     private func passed(in queue: inout StealQueue, _ lead: Duration = PassedTask.lead) -> [UInt64]
     {
         insert(1 << 20, BusyNode.small, at: PassedTask.lead, into: &queue)

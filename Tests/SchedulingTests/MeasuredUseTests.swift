@@ -23,7 +23,7 @@ import Testing
         return spec
     }()
 
-    /// Runs a first task, and reports `use` as its share of the node's 4 cores and 4 GiB.
+    /// Starts task 1 and reports `use` as its measured usage; the node has 4 cores and 4 GiB.
     private func run(
         _ spec: TaskSpec, using use: Resources, on rig: inout NodeRig
     ) throws -> ContainerID {
@@ -106,9 +106,10 @@ import Testing
         #expect(reason.hasPrefix("out of memory") && reason.contains("without --memory"))
     }
 
-    /// The node requests a claim only to close a task whose attempt has ended on another node.
+    /// Scenario: a task's attempt has ended on another node, and this node requests the claim just
+    /// to close the task.
     ///
-    /// Before the grant, a newer attempt turns out to be lost, so the task must run again.
+    /// Before the grant, it learns of a newer attempt that was lost, so the task must run again.
     @Test(arguments: [true, false])
     func `a claim made to close a task does not run it without eligibility or room`(
         lacksLabel: Bool

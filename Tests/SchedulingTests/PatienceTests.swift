@@ -11,8 +11,9 @@ import Testing
 /// How long the cluster waits for a paused attempt, and what ends that wait.
 @Suite struct PatienceTests {
     private static let first = FileCluster.task(1)
-    /// The longest time that lease expiry, an election and stealing add to a task's patience, with
-    /// 5 s leases.
+    /// How much longer than its patience a task may take to move to another node.
+    ///
+    /// This covers the expiry of a 5 s lease, an election and the steal delay.
     private static let slack: Duration = .seconds(10)
 
     private func expectMove(of attempt: FileCluster.Attempt, in cluster: FileCluster, after: Int) {

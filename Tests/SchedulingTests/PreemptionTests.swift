@@ -71,8 +71,8 @@ import Testing
         #expect(try !busy.cluster.status(urgent, at: 0).attempts.isEmpty && busy.victims.isEmpty)
     }
 
-    /// Other tasks keep starting, so that ageing would raise the victim's priority above its
-    /// preemptor's.
+    /// Tasks keep starting on the other node, which ages the waiting victim enough to make up the
+    /// priority gap to its preemptor.
     @Test(.slow) func `ageing does not lift a victim above its preemptor`() throws {
         let busy = try BusyCluster(2)
         let victim = try busy.launch(
@@ -231,7 +231,8 @@ import Testing
     private let victim = FileCluster.task(1)
     private let winner = FileCluster.task(2)
 
-    /// A node that has just told the task that uses its only GPU to stop.
+    /// A node with one GPU, and the container that uses it; the node has just told that container
+    /// to stop.
     private func stopping() throws -> (NodeRig, ContainerID) {
         var rig = try NodeRig {
             $0.capacity.counts["gpu"] = 1

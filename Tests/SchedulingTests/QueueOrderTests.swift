@@ -42,8 +42,8 @@ import Testing
         #expect(node.fill() == [.closing, urgent, urgent, urgent, ben])
     }
 
-    /// The hard case is a single slot: when it is free, the submitter with the backlog has a share
-    /// of zero, like the new submitter.
+    /// A node with one slot is the hard case: whenever that slot is free, both submitters have a
+    /// dominant share of zero, despite the backlog of one of them.
     @Test(arguments: [1, 4], [Duration.seconds(1), .seconds(3_600)])
     func `a new submitter gets the next slot despite an old flood`(slots: Int, length: Duration) {
         let node = QueueNode(QueueNode.cores(slots))
@@ -60,8 +60,8 @@ import Testing
         let low = QueueKey(submitter: submitter, priority: -3)
         node.offer(700, ana)
         node.offer(700, low)
-        // Ageing raises a waiting line's priority by one every 16 claims. The line with priority -3
-        // is thus served every three to four ageing steps, since each wait includes a partial step.
+        // A waiting line gains one priority level per ageing step of 16 claims. So the line with
+        // priority -3 is served every three to four steps: three full steps, plus a partial one.
         let served = node.serve(640, every: .seconds(10))
         #expect((9...10).contains(served.count { $0 == low }))
     }
@@ -107,8 +107,9 @@ import Testing
 
     // MARK: Many nodes
 
-    /// The lines from which nodes would each take a task at the same moment, sampled from a cluster
-    /// with 1,000 nodes and 1,000 claims a second.
+    /// Lets 100 nodes each claim one task at the same moment, and returns those tasks' queue keys.
+    ///
+    /// The nodes are a sample from a cluster with 1,000 nodes and 1,000 claims a second.
     private func choices(held: [QueueKey: Int], _ offer: (QueueNode) -> Void) -> [QueueKey] {
         let ids = (0..<1_000).map { NodeID(Wide128(high: 0, low: $0)) }
         var shares = ClusterShares(capacity: QueueNode.cores(4_000))
@@ -281,7 +282,8 @@ private final class QueueNode {
         return claim()
     }
 
-    /// Ends the oldest running task `count` times, and returns the keys of the tasks that start.
+    /// Ends `count` running tasks, oldest first and one per `interval`; returns the queue keys of
+    /// the tasks that start meanwhile.
     func serve(_ count: Int, every interval: Duration) -> [QueueKey] {
         (0..<count).flatMap { _ in
             now = now + interval

@@ -6,7 +6,8 @@ import Testing
 @testable import Execution
 @testable import Scheduling
 
-/// An array of twelve members that fail at once on some nodes or GPUs, and run on the others.
+/// Tests with an array of twelve members, which fail immediately on some nodes or GPUs but run
+/// normally elsewhere.
 @Suite struct QuickFailureTests {
     private final class Sweep {
         let cluster: FileCluster

@@ -14,7 +14,8 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Schedules in a zone whose clocks go back from 03:00 to 02:00, at minute 120 of UTC.
+/// Tests schedules in a time zone whose clocks go back from 03:00 to 02:00, at 02:00 UTC (minute
+/// 120).
 @Suite struct RepeatedHourTests {
     private static let id = FileCluster.schedule
     private static let zone = ZoneRules(
@@ -110,7 +111,8 @@ import Testing
             try skips(cluster) == [RunSkip(.overlap), RunSkip(.paused, count: 4), RunSkip(.paused)])
     }
 
-    /// Only node 2 can run the schedule, and it gets no table updates, only the lock's replies.
+    /// Node 2 is the only node that can run the schedule; it receives the lock's replies, but no
+    /// table updates.
     @Test func `a stale node starts no repeated-hour run of a removed schedule`() throws {
         let cluster = try cluster(3, "*/10 * * * *", addedAt: 115, on: 2)
         cluster.stop(2)

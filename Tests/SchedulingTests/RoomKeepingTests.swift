@@ -58,7 +58,8 @@ import Testing
         busy.run(for: 60)
         let both = busy.keepers
         #expect(both.count == 2 && both.contains(first[0]))
-        // Wait long enough for a third node to keep room. In a cluster of four, only two may.
+        // Wait past the time at which a third node would start to keep room. It must not, since a
+        // cluster of four allows only two keepers.
         busy.run(for: 360)
         #expect(busy.keepers == both && RoomKeepers.countMax(among: 100) == 25)
     }
@@ -74,7 +75,8 @@ import Testing
         try busy.launch(BusyCluster.task(timeout: 500, on: 2))
         busy.submit(BusyCluster.task(cores: 4, priority: 1))
         busy.submit(100) { _ in BusyCluster.task(seconds: 20) }
-        // Only node 2 keeps room: node 0 runs a service, and node 1's task times out later.
+        // Only node 2 keeps room, as it will be free first: node 0 runs a service, and node 1's
+        // task has a longer timeout than node 2's.
         busy.run(for: 150)
         #expect(busy.keepers == [2])
     }
@@ -100,9 +102,9 @@ import Testing
         #expect(busy.runs.map(\.spec.submitter) == ["ben", "ana", "ana"])
     }
 
-    /// Of the two later tasks, only user cy's may overtake user ana's large task.
+    /// Users cy and ben each submit a task after ana's large task, and only cy's may overtake it.
     ///
-    /// User cy runs nothing, whereas user ben already uses more of the cluster than ana.
+    /// User cy runs nothing, whereas ben already uses more of the cluster than ana.
     @Test(.slow) func `a later task of a batch does not overtake the large one either`() throws {
         let busy = try BusyCluster(2)
         try busy.launch(BusyCluster.task(on: 1))
@@ -114,8 +116,8 @@ import Testing
         #expect(busy.secondsUntilStart(of: large, within: 50) != nil)
     }
 
-    /// A cluster whose first node is busy for about 100 s, and the large task that this node keeps
-    /// room for.
+    /// Returns a cluster whose node 0 is busy for about 100 s, and the ID of a large task that
+    /// waits for room on that node.
     private func keeping(timeout: Int? = 100, nodes: Int = 1) throws -> (BusyCluster, TaskID) {
         let busy = try BusyCluster(nodes)
         try busy.launch(BusyCluster.task(seconds: 95, timeout: timeout, on: 0))
@@ -173,7 +175,7 @@ import Testing
         busy.run(for: 10)
         let own = try busy.wait(of: large, at: asked)
         #expect(own.kind == .keptRoom && own.reason.hasPrefix("room is kept on node0; "))
-        // The time left is the rest of the timeout plus the grace period.
+        // `timeLeft` is the rest of the running task's timeout plus its grace period.
         #expect((95...100).contains(try #require(own.timeLeft).seconds))
         let behind = try busy.wait(of: small, at: asked)
         #expect(behind.reason == "room is kept on node0 for task \(large), which comes first")

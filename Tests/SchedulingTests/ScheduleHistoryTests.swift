@@ -14,9 +14,9 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Checks which records a schedule that runs every minute leaves behind.
+/// Runs a once-a-minute schedule, and checks which records stay in the table.
 ///
-/// `MAGPIE_SCHEDULE_RUNS=525600` runs it for a year.
+/// `MAGPIE_SCHEDULE_RUNS=525600` simulates a whole year.
 @Suite struct ScheduleHistoryTests {
     private static let runCount =
         ProcessInfo.processInfo.environment["MAGPIE_SCHEDULE_RUNS"].flatMap { Int64($0) } ?? 40
@@ -28,7 +28,8 @@ import Testing
         cluster.submit(2, FileCluster.plain())
         try cluster.finish(FileCluster.task(2))
         cluster.add(FileCluster.scheduled())
-        // Halfway through, simulate an outage that misses more runs than fit in one lock request.
+        // Halfway through, simulate an outage so long that the missed runs do not fit in one lock
+        // request.
         let (half, outage) = (Self.runCount / 2, Int64(5_000))
         for number in 1...Self.runCount {
             let minute = number > half ? number + outage : number

@@ -225,7 +225,8 @@ import Testing
         #expect(try cluster.skips() == [1: RunSkip(.missed, count: 2)])
     }
 
-    /// Only node 2 can run the schedule, and it gets no table updates, only the lock's replies.
+    /// Node 2 is the only node that can run the schedule; it receives the lock's replies, but no
+    /// table updates.
     @Test(
         .slow, arguments: [(nil, false), (nil, true), (NodeMutation.removesScheduleOnFlag, false)])
     func `a stale node starts no run of a removed schedule`(

@@ -20,8 +20,8 @@ import Testing
 
     private static let mutations = [nil, NodeMutation.trustsOldClockReadings]
 
-    /// Thaws node 0 one second after minute 2, and gives it `request` along with clock readings
-    /// from before that minute.
+    /// Thaws node 0 at second 1 of minute 2, and sends it `request` along with stale clock readings
+    /// from minute 1.
     private func thaw(_ cluster: FileCluster, _ stale: Stale, asking request: ScheduleRequest) {
         cluster.jump(to: 1, second: 59, wait: 2)
         let old = cluster.wallTime(of: 0) + .seconds(-2)

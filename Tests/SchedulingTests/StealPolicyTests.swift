@@ -159,7 +159,8 @@ import Testing
 
     @Test func `spreading counts tasks per core, and not what they ask for`() {
         let policy = StealPolicy.spread(StealPolicyTests.plain)
-        // Both nodes would have one task per core, which gives a delay of half the policy's slope.
+        // With the new task, each node would run one task per core, which gives a wait of half the
+        // policy's slope.
         #expect(wait(policy, load: 0.1, tasks: 0, cores: 1) == .milliseconds(20))
         #expect(wait(policy, load: 0.9, tasks: 3, cores: 4) == .milliseconds(20))
         let waits = (0...20).map { wait(policy, load: 0.5, tasks: $0) }

@@ -13,7 +13,8 @@ import Testing
 @testable import Table
 
 extension StealQueue {
-    /// The candidates that `scanWindow` visits; also checks that `oldest` returns the first.
+    /// The candidates that `scanWindow` visits; also checks that `oldest(fitting:)` returns the
+    /// first of them.
     fileprivate mutating func window(fitting room: Resources) -> [Candidate] {
         let first = oldest(fitting: room)?.task
         var found: [Candidate] = []
@@ -37,7 +38,8 @@ extension StealQueue {
             generator: SeededGenerator(seed: 1))
     }
 
-    /// The task that a node picks next, given its rank for each task (0 by default).
+    /// The task that a node picks next; `ranks` gives the node's steal rank for each task, 0 by
+    /// default.
     private func next(in queue: inout StealQueue, ranks: [Int: Int] = [:]) -> TaskID? {
         func turn(_ candidate: StealQueue.Candidate) -> Instant {
             candidate.turn(lag: Double(ranks[Int(candidate.task.value.low)] ?? 0))
@@ -241,7 +243,8 @@ extension StealQueue {
             #expect(rank == tasks.map { Int(stealer.lag(for: $0)) }.min())
             choices[choice.task, default: 0] += 1
         }
-        // Only nodes that have rank 0 for a task may choose it, which limits how many do.
+        // Only nodes with steal rank 0 for a task choose it, so at most `candidates` nodes choose
+        // each task.
         let candidates = Int(try #require(policy.rule.candidates))
         #expect(choices.values.allSatisfy { $0 <= candidates }, "\(choices.values)")
     }
@@ -315,7 +318,8 @@ extension StealQueue {
         stealer.answered(choice.task)
         stealer.remove(choice.task)
         stealer.reserve(large)
-        // The program has started, but allocates its memory only after several reports.
+        // The program has started, but allocates its memory only after several memory pressure
+        // reports.
         for _ in 1..<Stealer.reportsMax {
             stealer.felt(pressure(available: 22))
             #expect(!stealer.hasRoom(for: large))
@@ -355,7 +359,8 @@ extension StealQueue {
         #expect(stealer.hasRoom(for: large))
     }
 
-    /// A node often postpones a task and removes it right afterwards, when another node ends it.
+    /// It is common for a node to postpone a queued task and dequeue it right afterwards, because
+    /// the task has ended on another node.
     @Test func `a postponed task that was removed does not wake a node with a backlog`() {
         let capacity = Resources(cpuMillis: 4_000, memoryBytes: 4 << 30)
         var stealer = Stealer(policy: .none, capacity: capacity)

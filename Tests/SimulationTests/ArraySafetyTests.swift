@@ -8,7 +8,8 @@ import Testing
 @Suite(.slow) struct ArraySafetyTests {
     /// A small simulation whose seed reaches the case under test.
     struct Run: Sendable {
-        /// The first seed to try; later seeds are tried if code changes have altered the run.
+        /// The first seed to try; later seeds are tried if its run no longer reaches the case under
+        /// test.
         var seed: UInt64 = 1
         var faults: [FaultKind] = []
         var tasks = 40
@@ -162,7 +163,7 @@ import Testing
         #expect(older.arrayCount + older.dependentCount == 0)
     }
 
-    /// A test case for an array of seven members, with two per chunk and two chunks running at
+    /// A test case for an array of seven members in chunks of two, of which two chunks may run at
     /// once.
     ///
     /// `chunks` gives the chunks' outcomes, starting at chunk 0.

@@ -86,8 +86,8 @@ import Testing
     func `the node that is free soonest is reserved, for as many tasks as the depth says`(
         depth: Int, expected: [Int64]
     ) {
-        // With only one reservation, the last job backfills the first node, so the fourth job must
-        // wait for the third to end.
+        // At depth 1 only the third job has a reservation. The last job is then backfilled onto the
+        // first node, so the fourth job must wait for the third to end.
         let jobs = [
             Job(at: 0, cores: 3, runs: 200, timeout: 200),
             Job(at: 0, cores: 3, runs: 100, timeout: 100),

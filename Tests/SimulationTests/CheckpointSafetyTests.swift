@@ -11,7 +11,8 @@ import Testing
         var faults: [FaultKind] = []
         var nodes = 3
         var tasks = 60
-        /// The first seed to try; later seeds are tried if code changes have altered the run.
+        /// The first seed to try; later seeds are tried if its run no longer reaches the case under
+        /// test.
         var seed: UInt64 = 1
         var hasRanks = false
         /// The fraction of tasks that have checkpoints.

@@ -71,7 +71,8 @@ import Testing
         #expect(try await simulate(["run"] + options + ["--seed", seed]).code == 0)
     }
 
-    /// In this seed, a node reports an attempt as lost while its duplicate has the attempt frozen.
+    /// With this seed, a node reports an attempt as lost while a duplicate of that node holds the
+    /// attempt's frozen container.
     @Test(.slow) func `a seed with a dropped attempt on a duplicate node is clean`() async throws {
         let options = ["--nodes", "5", "--tasks", "200", "--faults", "all", "--seed", "823400089"]
         #expect(try await simulate(["run"] + options).code == 0)
@@ -98,8 +99,8 @@ import Testing
         let help = try await simulate(["run", "--help"]).output
         let isOfWord = { (letter: Character) in letter.isLetter || letter == "-" }
         for word in help.split(whereSeparator: { !isOfWord($0) }) where word.hasPrefix("--") {
-            // `options` must include every option that affects a run, so that this test covers each
-            // one in the printed replay command.
+            // Check that `options` has every option that affects a run, so that this test notices
+            // any that the printed replay command omits.
             let isOfTheRun = !["--seed", "--seeds", "--trace", "--help"].contains(word)
             #expect(!isOfTheRun || options.contains(String(word)), "\(word) is not replayed")
         }

@@ -4,7 +4,7 @@ import Testing
 
 @testable import SimulationHarness
 
-/// Users in studies: their ideal shares, and what the schedulers give them.
+/// Tests the ideal shares of a study's users, and the shares that they get under each scheduler.
 @Suite struct FairShareStudyTests {
     struct Division: CustomTestStringConvertible, Sendable {
         var testDescription: String
@@ -57,8 +57,8 @@ import Testing
 
     /// The cluster is overloaded, so that a wrong queue order changes the users' shares.
     ///
-    /// If priorities were ignored, the urgent user would build up a backlog. In order of arrival,
-    /// `anna` would get twice as much as `ben`.
+    /// If priorities were ignored, the user `urgent` would build up a backlog. If tasks ran in
+    /// order of arrival, `anna` would get twice the share of `ben`.
     @Test(
         .slow,
         arguments: [

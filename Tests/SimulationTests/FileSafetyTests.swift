@@ -27,7 +27,7 @@ import Testing
         var nodes = 3
         var tasks = 20
         var seconds = 10
-        /// The first seed to try; later seeds are tried if code changes have altered the run.
+        /// The first seed to try; later seeds are tried if its run no longer exposes the mutation.
         var seed: UInt64 = 1
         var message: String
         var testDescription: String { mutation.rawValue }
@@ -110,7 +110,8 @@ import Testing
         var testDescription: String
         var faults: [FaultKind] = []
         var seconds = 15
-        /// A seed that reaches all code paths; later seeds are tried if code changes alter the run.
+        /// The first seed to try; later seeds are tried if its run no longer reaches all of
+        /// `paths`.
         var seed: UInt64 = 1
         var paths: Set<FileActivity>
         var adjust: @Sendable (inout Scenario) -> Void = { _ in }

@@ -23,7 +23,7 @@ import Testing
         ])
         #expect(abs(seconds(World.study(alone).timeline.first) - 10) < 1e-6)
         try alone.set("incidents", to: "slow(at=25s, share=1, speed=0.5)")
-        // Five seconds of work are done before the slowdown; the other five take ten.
+        // Of 10 s of work, half is done before the slowdown, and the rest takes 10 s at half speed.
         #expect(abs(seconds(World.study(alone).timeline.first) - 15) < 0.1)
         try alone.set("incidents", to: "slow(at=25s, share=1, speed=0.5, for=4s)")
         #expect(abs(seconds(World.study(alone).timeline.first) - 12) < 0.1)

@@ -11,7 +11,7 @@ import Testing
         Resources(cpuMillis: UInt32(cores) * 1_000, memoryBytes: UInt64(gibibytes) << 30)
     }
 
-    /// Two nodes of one and two cores; submissions from second 0 to 10.
+    /// A study run on a one-core and a two-core node, with submissions from second 0 to 10.
     private static func run(_ tasks: [StudyRun.Task], _ spans: [StudyRun.Span]) -> StudyRun {
         var run = StudyRun(
             capacities: [resources(1), resources(2)], tasks: tasks, warmUpEnd: 0,
@@ -111,8 +111,8 @@ import Testing
             [MeasureTests.task(0, at: 0, lasting: 1), MeasureTests.task(1, at: 0, lasting: 1)],
             [MeasureTests.span(0, 0, 6, 7), MeasureTests.span(1, 1, 6, 7)])
         #expect(run.result(FairnessStudy()).measures[.starved] == nil)
-        // Both tasks wait 6 s. That is six times the first task's fair response time (1 s), and
-        // three times the second's (2 s).
+        // Both tasks wait 6 s. Under a fair scheduler their response times would be 1 s and 2 s, so
+        // they wait 6 and 3 times as long.
         run.fairWaits = [0, MeasureTests.second]
         var study = FairnessStudy()
         #expect(run.result(study)[.starved] == 0.5)
@@ -130,7 +130,8 @@ import Testing
             ], [MeasureTests.span(1, 1, 0, 5), MeasureTests.span(0, 0, 0, 10)])
         run.users = [StudyUser("anna"), StudyUser("ben", weight: 2)]
         let result = run.result(FairnessStudy())
-        // anna has 10 of 30 core-seconds; ben has 5 of them, and 5 of 20 GiB-seconds.
+        // User anna uses 10 of 30 core-seconds; ben uses 5 of 30 core-seconds and 5 of 20
+        // GiB-seconds.
         #expect(near(result.users[0].dominantShare, 1.0 / 3))
         #expect(near(result.users[1].dominantShare, 0.25))
         let shares = [1.0 / 3, 0.125]

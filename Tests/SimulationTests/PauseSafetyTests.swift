@@ -22,8 +22,8 @@ import Testing
         #expect(unseen.isEmpty)
     }
 
-    /// The violations found in runs of long tasks, with one kind of fault and the changes that
-    /// `damage` makes.
+    /// The violations found in simulations of long tasks under one-way network faults, after
+    /// `damage` has modified each scenario.
     private func findings(_ damage: @escaping (inout Scenario) -> Void) -> some Sequence<String> {
         (0..<60 as Range<UInt64>).lazy.compactMap { seed in
             var scenario = Scenario(seed: seed, nodeCount: 5, taskCount: 40)

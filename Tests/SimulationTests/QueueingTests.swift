@@ -63,7 +63,7 @@ import Testing
     }
 
     @Test func `an error that halves with the size is extrapolated away`() {
-        // The two means are 5 + 3 / n for n = 10 and n = 20, so the limit is 5.
+        // The means follow 5 + 3 / n, at n = 10 and n = 20, so they tend to 5 as n grows.
         let single = Estimate(mean: 5.3, halfWidth: 0.3, count: 4)
         let double = Estimate(mean: 5.15, halfWidth: 0.2, count: 4)
         let endless = Estimate.extrapolated(single: single, double: double)
@@ -188,7 +188,8 @@ import Testing
         var random = SeededGenerator(seed: 1)
         let outcome = RumourMongering(siteCount: 2, patience: 3).run(using: &random)
         #expect(outcome.residue == 0)
-        // One message spreads the rumour, and both nodes then send three redundant ones: 3.5 each.
+        // One message spreads the rumour, then each of the two nodes sends three redundant
+        // messages: 3.5 per node.
         #expect(outcome.traffic == 3.5)
     }
 }

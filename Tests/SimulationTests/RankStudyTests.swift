@@ -56,8 +56,8 @@ import Testing
             span(1, on: 1, 105, 125), span(0, on: 0, 139, 149), span(0, on: 1, 140, 150),
         ])
         (run.tasks[1].started, run.tasks[1].ended) = (105 * Self.second, 125 * Self.second)
-        // Ranks hold resources idle three times; 10 s, 9 s and 1 s of that are in the measured
-        // period.
+        // Three spans in which a waiting rank holds resources unused. They overlap the measured
+        // period by 10 s, 9 s and 1 s.
         run.holds = [span(0, on: 0, 90, 110), span(0, on: 0, 130, 139), span(0, on: 1, 139, 140)]
         run.abandonedCount = 1
         let result = run.result(FairnessStudy())

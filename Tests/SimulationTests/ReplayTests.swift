@@ -8,8 +8,8 @@ import Testing
 
 @testable import Simulate
 
-/// Tests the replay of Standard Workload Format traces, which must report every adjustment that it
-/// makes to a trace.
+/// Tests replaying traces in the Standard Workload Format; every adjustment made to a trace must be
+/// reported.
 @Suite final class ReplayTests {
     private static let second: Int64 = 1_000_000_000
     private let folder = FileManager.default.temporaryDirectory

@@ -14,35 +14,36 @@ import Testing
         #expect(report.counts.events > 1_000)
     }
 
-    /// This test uses the `lan` profile, with slow guards, since the `local` profile never shortens
-    /// leases.
+    /// Uses the `lan` profile, since the `local` profile never shortens leases; the simulated
+    /// guards are slow.
     @Test func `a fresh cluster keeps its promises while its leases are shortened`() {
         var scenario = Scenario(seed: 58, nodeCount: 4, taskCount: 20)
         (scenario.profile, scenario.livenessLimit, scenario.isSwarm) = (.lan, .seconds(900), false)
         #expect(World.run(scenario).violation == nil)
     }
 
-    /// Regression test from a soak run: fields that an isolated node wrote need to be on all nodes
-    /// only after it has reconnected.
+    /// Regression test from a soak run: an isolated node's writes need to reach all nodes only
+    /// after it has reconnected.
     ///
-    /// A node with a newer version is cut off and acknowledges a task alone. A client submits the
-    /// same task to another node, and the majority continues.
+    /// A node of a newer version is cut off, and accepts a task without any peer. A client submits
+    /// the same task to another node, and the majority carries on without the newer version's
+    /// fields.
     @Test func `an isolated node's writes do not count as lost before it returns`() {
         let report = World.run(SafetyTests.found(4_129))
         #expect(report.violation == nil)
         #expect(report.counts.minorities == 1)
     }
 
-    /// Regression test from a soak run, in which one packet both released held replies and made the
-    /// daemon stop as a duplicate.
+    /// Regression test from a soak run: one packet both unblocked a daemon's pending replies and
+    /// made it stop because it was a duplicate.
     @Test func `a stopping daemon first sends the replies that the same event produced`() {
         let report = World.run(SafetyTests.found(100_415))
         #expect(report.violation == nil)
         #expect(report.counts.clonesStopped > 0)
     }
 
-    /// Regression test from a soak run, in which a joiner's duplicate requested its own token, and
-    /// the reply was addressed to a nonexistent machine.
+    /// Regression test from a soak run: a duplicate of a joining node requested a join token for
+    /// itself, and the simulator sent the reply to a nonexistent machine.
     @Test func `a copy of a node that is no member yet may join`() {
         let report = World.run(SafetyTests.found(202_555))
         #expect(report.violation == nil)
@@ -57,8 +58,8 @@ import Testing
 
     /// Regression tests for two simulator bugs found in soak runs.
     ///
-    /// A joiner was sent forever to the one member that it could not reach. A copy of an evicted
-    /// node's disk was started.
+    /// The simulator kept pointing a joiner at the only node that the joiner could not reach. It
+    /// also started a node from a copy of an evicted node's disk.
     @Test(arguments: [1_001_748, 1_001_906] as [UInt64])
     func `the simulator treats joiners and disk copies as an operator would`(seed: UInt64) {
         let report = World.run(SafetyTests.found(seed, without: [.leave, .blackout]))
@@ -67,8 +68,9 @@ import Testing
 
     /// Regression tests for two bugs found in soak runs.
     ///
-    /// A joiner was known only to its sponsor, which was lost. A copy of an evicted node's disk
-    /// never learned of the eviction, because it had a new address or knew no current voter.
+    /// First, a joiner's sponsor was lost before any other node knew of the joiner. Second, a node
+    /// started from a copy of an evicted node's disk never learned of the eviction, because it had
+    /// a new address or knew no current voter.
     @Test(arguments: [1_003_126, 1_002_343, 1_006_836] as [UInt64])
     func `joiners and disk copies announce their address, and learn what they need`(seed: UInt64) {
         let report = World.run(SafetyTests.found(seed, without: [.leave, .blackout]))

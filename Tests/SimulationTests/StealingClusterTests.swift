@@ -7,8 +7,10 @@ import Testing
 
 /// Studies that run only the production core's stealing logic.
 @Suite struct StealingClusterTests {
-    /// Settings for a study that runs twice: lazily, updating a node only when it is due to claim,
-    /// and eagerly, delivering every update to every node.
+    /// Settings for a study that is run both lazily and eagerly.
+    ///
+    /// A lazy run updates a node only when it is due to claim a task; an eager run delivers every
+    /// update to every node.
     struct Setting: CustomTestStringConvertible, Sendable {
         var policy = "proportional"
         var nodes = 12
@@ -73,8 +75,8 @@ import Testing
         #expect(quick.costs.denials == eager.costs.denials)
     }
 
-    /// Eager mode delivers every update to every node, so nodes with free room and a backlog longer
-    /// than the scan window scan more often, and results differ slightly.
+    /// An eager run delivers every update to every node. If the backlog exceeds the scan window,
+    /// nodes with free room then scan the queue more often, so the results differ slightly.
     @Test(.slow) func `with a long backlog, lazy and eager runs are close`() throws {
         let setting = Setting(nodes: 20, cpus: "0.1", bursts: true)
         let study = try setting.study()
@@ -87,8 +89,8 @@ import Testing
         }
     }
 
-    /// Eager mode delivers every update to every node, so a node sees another user's new backlog
-    /// sooner, and results differ slightly.
+    /// An eager run delivers every update to every node, so nodes see a user's new backlog sooner
+    /// than in a lazy run, and the results differ slightly.
     @Test(.slow) func `with users of unequal tasks, lazy and eager runs are close`() throws {
         let setting = Setting(load: 2, users: "large(share=4,cpus=3),light")
         let study = try setting.study()
@@ -161,7 +163,8 @@ import Testing
     }
 }
 
-/// Tests the modeled delays of table updates along the production broadcast tree.
+/// Tests the simulator's model of how long table updates take to spread along the broadcast tree
+/// that real nodes use.
 @Suite struct NewsDelaysTests {
     @Test(.slow) func `a share changes at its origin at once, and elsewhere when the push arrives`()
     {

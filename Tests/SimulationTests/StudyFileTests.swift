@@ -45,7 +45,7 @@ import Testing
         let trials = try plan.trials()
         #expect(trials.count == 24)
         #expect(Set(trials.map(\.study.seed)) == [7, 8, 9])
-        // One policy ignores the `slope` parameter, so it runs only once for both of its values.
+        // The policy `none` ignores `slope`, so its trials for the two slopes share one run.
         #expect(Set(trials.map { $0.key(behaviour: 1) }).count == 18)
         #expect(trials.allSatisfy { $0.study.nodeCount == 5 && $0.study.sizes == [1, 2] })
         #expect(

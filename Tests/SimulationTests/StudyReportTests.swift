@@ -7,7 +7,7 @@ import Testing
     import FoundationXML
 #endif
 
-/// Reports: numbers, page and plots of a small study from end to end.
+/// End-to-end tests of a small study's report: its numbers, HTML page and plots.
 @Suite struct StudyReportTests {
     /// A study plan whose names contain HTML characters, to test escaping.
     static let plan: StudyPlan = {
@@ -61,7 +61,8 @@ import Testing
         func line(to end: Int, every step: Int) -> [(time: Double, value: Double)] {
             stride(from: 0, through: end, by: step).map { (Double($0), 2 * Double($0)) }
         }
-        // One line sampled at two rates: the mean must be that line.
+        // Both curves sample the same straight line, at different rates, so their mean must lie on
+        // that line.
         let mean = StudyOutcome.mean([line(to: 12, every: 1), line(to: 30, every: 3)])
         #expect(mean.count == 13)
         #expect(mean.last?.time == 12)

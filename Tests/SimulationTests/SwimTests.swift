@@ -25,8 +25,8 @@ import Testing
         var study = SwimStudy(nodeCount: 80, seed: 3)
         study.eventCount = 20
         let more = try #require(study.rows(of: .leaves).first)
-        // A leaving node notifies 64 peers directly. So when the first of 80 nodes leaves, fifteen
-        // depend on gossip; by the last departure, none does.
+        // A leaving node notifies up to 64 peers directly. When the first of 80 nodes leaves, 15
+        // peers learn of it only by gossip; by the last departure, all peers are notified directly.
         #expect(more.theory.map { (0.04...0.05).contains($0) } == true)
         #expect(more.verdict != .missed)
     }

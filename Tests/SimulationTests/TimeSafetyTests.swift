@@ -7,8 +7,10 @@ import Testing
 /// Simulations with schedules, start times and wrong clocks must reach every code path and catch
 /// every mutation.
 @Suite(.slow) struct TimeSafetyTests {
-    /// Small scenarios with consecutive seeds from `seed`; the later seeds are fallbacks for when
-    /// code changes alter the runs.
+    /// Small scenarios with consecutive seeds from `seed`.
+    ///
+    /// The later seeds are fallbacks, in case a code change makes the first seed miss the case
+    /// under test.
     private static func scenarios(from seed: UInt64, faults: [FaultKind]) -> [Scenario] {
         (seed..<seed + 60).map { seed in
             var scenario = Scenario(seed: seed, nodeCount: 3, taskCount: 12)

@@ -11,9 +11,9 @@ import Testing
         var testDescription: String { arrivals.text }
     }
 
-    // The published second moments are 2 for Poisson arrivals, and 2s for bursts of geometric size
-    // s. For the interrupted Poisson process it is 2 + 2λω₁/(ω₁+ω₂)² (Kuczura 1973), here with λ =
-    // 4, ω₁ = 1/5 and ω₂ = 1/15.
+    // The published second moment of the gaps is 2 for Poisson arrivals, and 2·s for bursts whose
+    // size is geometric with mean s. For the interrupted Poisson process it is 2 + 2λω₁/(ω₁+ω₂)²
+    // (Kuczura 1973), here with λ = 4, ω₁ = 1/5 and ω₂ = 1/15.
     @Test(
         .slow,
         arguments: [

@@ -48,8 +48,8 @@ import Testing
 
     /// Regression test for a bug found with `simulate run --nodes 1`.
     ///
-    /// The only node released a task whose attempt had ended but which was not yet closed, and
-    /// never looked at the task again.
+    /// After an attempt had ended, the only node released the claim before closing the task, and
+    /// never claimed it again to close it.
     @Test(
         .slow,
         arguments: [
@@ -198,8 +198,8 @@ import Testing
             copies += report.counts.incidents[.clone] ?? 0
             checked += report.counts.acknowledgements
         }
-        // More duplicate nodes than simulation runs means that some run started a second duplicate,
-        // which destroys the first one's disk.
+        // Expect more duplicate nodes than runs. Some run must then have started a second
+        // duplicate, which destroys the first duplicate's disk.
         #expect(copies > 4)
         #expect(checked > 200)
     }

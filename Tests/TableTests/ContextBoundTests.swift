@@ -29,7 +29,8 @@ import Testing
         bench.persistAll(index)
     }
 
-    /// Runs a second in which each replica accepts a task, so that their contexts differ.
+    /// Simulates one second in which each replica accepts a task, so that their causal contexts
+    /// differ.
     private func busySecond(_ second: UInt64, of bench: inout TableBench) {
         bench.now = bench.now + .seconds(1)
         for index in 0...1 {

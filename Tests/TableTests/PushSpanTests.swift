@@ -21,7 +21,8 @@ import Testing
             .sorted()
     }
 
-    /// Follows a push from `origin` to all leaves; `view` gives each node's member list.
+    /// Relays a table update from `origin` down its broadcast tree; `view` gives each node's member
+    /// list.
     private func tell(
         from origin: NodeID, _ view: (NodeID) -> [NodeID], fanout: Int = 4, seed: UInt64
     ) -> (told: [NodeID: Int], depth: Int) {
@@ -57,8 +58,8 @@ import Testing
             #expect(told.count == count - 1)
             #expect(told[origin] == nil)
             #expect(told.values.allSatisfy { $0 == 1 })
-            // Each hop forwards to nodes that each cover about a quarter of its part of the ring,
-            // so the depth is logarithmic.
+            // At each hop a node splits its range of peers among about four relays, so the
+            // broadcast tree's depth is logarithmic.
             #expect(depth <= (count <= 5 ? 1 : count <= 21 ? 3 : count <= 100 ? 4 : 6))
         }
     }

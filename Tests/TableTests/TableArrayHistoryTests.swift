@@ -24,7 +24,8 @@ import Testing
         return bench
     }
 
-    /// Ends an array that keeps ten rows: nine failed chunks and one result page.
+    /// Submits and ends an array that leaves ten rows in the table: nine failed chunks and one
+    /// result page.
     private func endArray(_ number: UInt64, in bench: inout TableBench) {
         bench.submit(number, chunks: 9)
         // Results may arrive after the array's close.
@@ -59,8 +60,8 @@ import Testing
             if restarts { bench.restart(0) }
             bench.settle(rounds: 5)
         }
-        // Under the limit on result pages, plain task 1 stays, since removing it would free no
-        // page.
+        // If the exceeded limit is the one on result pages, plain task 1 is kept, since removing it
+        // would free no page.
         #expect(kept(in: &bench) == (limit == .pages ? [1, 4, 5] : [4, 5]))
         #expect(bench.replicas[0].table.parts.total.rows == 20)
     }

@@ -98,7 +98,8 @@ import Testing
         }
         let origin = [UInt8](repeating: 0, count: 7) + [1]
         #expect(throws: Never.self) { try read([1] + origin + [2, 5, 0, 2, 0]) }
-        // Invalid: adjacent intervals, an empty or repeated origin, numbers out of bounds.
+        // These encodings are invalid: adjacent intervals, a boot ID that has no intervals or is
+        // repeated, and numbers out of bounds.
         #expect(throws: CodecError.notCanonical) { try read([1] + origin + [2, 5, 0, 1, 0]) }
         #expect(throws: CodecError.notCanonical) { try read([1] + origin + [0]) }
         #expect(throws: CodecError.notCanonical) {

@@ -12,7 +12,7 @@ import Model
 @testable import Scheduling
 @testable import Table
 
-/// Random parts of records, drawn from few values so that they collide.
+/// Generates random parts of task records, from so few values that duplicates are common.
 enum TableDraws {
     static let tasks = (1...4 as ClosedRange<UInt64>).map { TaskID(Wide128(high: 5, low: $0)) }
 
@@ -91,7 +91,7 @@ enum TableDraws {
     }
 }
 
-/// A record as a lattice, ignoring its dots, since they identify changes and are not content.
+/// A task record as a lattice; its dots are ignored, since they only identify changes.
 struct RecordLattice: Lattice, Equatable {
     var record: TaskRecord
 

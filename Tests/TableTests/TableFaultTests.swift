@@ -14,8 +14,8 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Orders of events in which a replica would lose updates if it trusted its causal context, and
-/// tests of the table's size limits.
+/// Tests the table's size limits, and event orders in which a replica that relied on its causal
+/// context alone would lose updates.
 @Suite struct TableFaultTests {
     private func task(_ number: UInt64) -> TaskID { TableBench.task(number) }
 
@@ -39,8 +39,8 @@ import Testing
         for token in 9...100 as ClosedRange<UInt64> { bench.attempt(1, token: token, at: 0) }
         bench.persistAll(0)
         bench.packets = []
-        // Replica 1 asks for the changes it lacks. Only the reply's obsolete dots arrive, not its
-        // records, and then replica 0 is lost.
+        // Replica 1 asks replica 0 for the changes that it lacks. Deliver only the reply's list of
+        // obsolete dots, without its records; replica 0 is then lost.
         let page = DotPage(set: bench.replicas[1].table.writes.context)
         bench.step(
             0,

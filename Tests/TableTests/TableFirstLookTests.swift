@@ -75,7 +75,7 @@ import Testing
         return lacking
     }
 
-    /// Shuffles slightly: most deltas follow their predecessors, some come early, some twice.
+    /// Returns the deltas mostly in order, but with a few swapped or duplicated.
     private static func disordered(
         _ deltas: [TaskDelta], _ generator: inout Splitmix
     ) -> [TaskDelta] {

@@ -96,8 +96,8 @@ import Testing
         close(8, time: 50, at: 1, in: &bench)
         end(1...3, in: &bench)
         let left = kept(after: 600, in: &bench)
-        // The merge may keep either close time, but both nodes must order the history by the one it
-        // keeps.
+        // Task 8 was closed at two different times. Both replicas must sort their history by
+        // whichever time the merge keeps.
         let isNewest =
             bench.replicas[0].table.record(TableBench.task(8))?.closed?.milliseconds == 50
         #expect(left == (isNewest ? [2, 3, 8, 9] : [1, 2, 3, 9]))

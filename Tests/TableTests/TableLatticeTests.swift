@@ -158,7 +158,7 @@ struct TableLattice: Lattice, Equatable {
         }
     }
 
-    /// A base row and variants that differ in one field each, including absent versus zero.
+    /// A base row, and variants that each change one field, some only from `nil` to zero.
     private static func relatives() throws -> [AttemptRow] {
         let plain = AttemptRow(
             token: FencingToken(generation: 1, index: 1), session: SessionID(1),

@@ -151,7 +151,8 @@ import Testing
         return isThere ? nil : "a task is taken for another"
     }
 
-    /// The push of a second attempt's row is lost, but a later update of that row arrives.
+    /// Scenario: the message that creates the row of a task's second attempt is lost, but a later
+    /// update of that row arrives.
     private func lostRow(_ bench: inout TableBench) -> String? {
         bench.submit(1, at: 0)
         bench.attempt(1, token: 4, at: 0)

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Table
 
-/// The properties that each kind of task record reports to shared code.
+/// Tests the properties of `TaskKind` for each kind of task record.
 @Suite struct TaskKindTests {
     private static let owner = TaskID(Wide128(high: 1, low: 2))
 

@@ -3,9 +3,11 @@ package import Model
 /// A prefix or suffix of a task ID, matched on bits because formatting every ID in a large table
 /// would be slow.
 package struct TaskIDPattern {
-    /// The IDs with the fragment as a prefix; `nil` if it is not a valid prefix.
+    /// The range of IDs that start with the pattern's text; `nil` if that text is not a valid ID
+    /// prefix.
     package let beginnings: ClosedRange<TaskID>?
-    /// The fragment as a suffix, with its bit mask; `nil` if it is not a valid suffix.
+    /// The bits that a matching ID ends with, and their mask; `nil` if the pattern's text is not a
+    /// valid ID suffix.
     private let end: (bits: Wide128, mask: Wide128)?
 
     private static let lowest = "00000000-0000-0000-0000-000000000000"

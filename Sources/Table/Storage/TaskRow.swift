@@ -1,11 +1,13 @@
 import Model
 
-/// A task's database row: its record, and the local, unreplicated time when its end was seen.
+/// A task's database row: its record, and when this node learned that the task had ended, which is
+/// not replicated.
 struct TaskRow: Hashable, Sendable {
     var delta: TaskDelta
-    /// The node's `RunningTime` when it saw the task's end.
+    /// This node's `RunningTime`, in minutes, when it learned that the task had ended.
     ///
-    /// Rows written before `RunningTime` existed read as zero, which is correct.
+    /// Rows that predate `RunningTime` read as zero, which is correct, since that clock starts at
+    /// zero.
     var endSeenMinutes: UInt32 = 0
 
     init(_ record: TaskRecord) {

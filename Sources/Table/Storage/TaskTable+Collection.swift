@@ -16,9 +16,10 @@ extension TaskTable {
         runningTime.written(at: now)
     }
 
-    /// Collects the due tasks whose last change every peer has (revision at most `stable`).
+    /// Collects the tasks that are due for collection, if all peers have their last change.
     ///
-    /// Unreachable and stalled peers don't count.
+    /// `stable` is the latest revision that all peers have, not counting unreachable or stalled
+    /// peers.
     mutating func collectDue(stable: UInt64, _ io: inout TableIO) {
         limitRunHistory(at: io.now)
         // Ended tasks must leave a tenth of the table free for new submissions.
@@ -57,14 +58,17 @@ extension TaskTable {
             || collected.touches(interval, of: origin)
     }
 
-    /// Drops a task that another node has collected under a submission dot unknown here.
+    /// Drops a task that another node has collected, when that node knew the task by a birth dot
+    /// that this node lacks.
     mutating func collectedElsewhere(_ id: TaskID, _ io: inout TableIO) {
         guard let record = tasks[id], hasRoom(forCollected: record.births) else { return }
         guard !awaitsSkippedRuns(record) else { return }
         drop([record], &io)
     }
 
-    /// Drops records, and each array's chunks and pages with it; a chunk's result is folded first.
+    /// Drops records, including the chunks and result pages of any array among them.
+    ///
+    /// A chunk's result is folded into its array before the chunk is dropped.
     mutating func drop(_ records: [TaskRecord], _ io: inout TableIO) {
         var chunks: [TaskID: [TaskRecord]] = [:]
         for record in records {

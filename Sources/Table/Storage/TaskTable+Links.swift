@@ -8,13 +8,14 @@ extension TaskTable {
     mutating func link(_ record: TaskRecord, at now: Instant) {
         let submission = record.content.submission
         if submission.content.spec.array != nil {
-            // Also index the array under the extra dot that marks a whole array as collected, so
-            // that it is dropped even if a peer reports only that dot.
+            // Also index the array under the special dot that marks the whole array as collected.
+            // The array is then dropped even if a peer reports only that dot.
             birthIndex.set(record.id, for: PartNames(array: record.id).collectionMark.dot)
             dependents.insert(record.id, continuing: submission.content.spec.retried)
         }
         schedules.update(record)
-        // Chunks are not indexed: their array has the same dependencies, and ends later.
+        // A chunk is not indexed as a dependent, since its array has the same parents and outlives
+        // it.
         if !record.kind.isFolded, record.content.close == nil {
             dependents.insert(record.id, dependingOn: submission.content.spec.dependencies)
         } else {
@@ -31,12 +32,14 @@ extension TaskTable {
         parts.update(record)
         guard let array = tasks[id] else { return parts.awaitArray(id, from: now) }
         closed.charge(parts.kept(by: id), to: array)
-        // Queue the array for a check for newly folded results, unless its summary lacks this
-        // chunk, as it usually does.
+        // Queue the array to be checked for newly folded chunks. Skip that in the common case: this
+        // record is a chunk that the array's summary does not list yet.
         if record.spec.chunk.map({ array.summary[$0.number] != nil }) ?? true { parts.check(id) }
     }
 
-    /// Removes a record from the indexes of links, after it was dropped or its submission replaced.
+    /// Removes a record from the indexes that relate tasks to their parents, arrays and schedules.
+    ///
+    /// Called after the record was dropped or its submission was replaced.
     mutating func unlink(_ id: TaskID, _ spec: TaskSpec, at now: Instant) {
         if spec.array != nil { birthIndex.remove(PartNames(array: id).collectionMark.dot) }
         schedules.remove(id, spec)

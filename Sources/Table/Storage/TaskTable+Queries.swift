@@ -12,7 +12,8 @@ extension TaskTable {
     /// Whether the task with this submission dot was collected.
     package func isCollected(_ birth: BirthDot) -> Bool { collected.contains(birth.dot) }
 
-    /// Scans up to `count` records in ID order; returns those that users see, and the next ID.
+    /// Scans up to `count` records in ID order; returns the records that task lists show, and the
+    /// ID at which to continue.
     package func records(from first: TaskID?, atMost count: Int) -> (
         records: [TaskRecord], next: TaskID?
     ) {

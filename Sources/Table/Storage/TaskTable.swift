@@ -3,8 +3,9 @@ package import Model
 
 /// The storage of a `TableReplica`: its records, their indexes, and pending disk writes.
 ///
-/// Tasks are created and changed only by joins. This file has the only code that mutates records
-/// and collected dots; the extensions decide when. Other components only read the table.
+/// Tasks are created and changed only by CRDT joins. Only methods in this file mutate the records
+/// and the dots of collected tasks; the extensions decide when to call them. Other components only
+/// read the table.
 package struct TaskTable: Sendable {
     /// The ID of the node that holds this replica.
     package let node: NodeID
@@ -23,7 +24,8 @@ package struct TaskTable: Sendable {
     private(set) var index = DotIndex()
     /// The submission dots of collected tasks.
     package private(set) var collected = DotSet()
-    /// Recently collected task IDs; a peer may resend such a task under an unknown submission dot.
+    /// The IDs of recently collected tasks, kept because a peer may resend one of them with a birth
+    /// dot that this node does not know.
     private(set) var collectedTasks = CollectedTasks()
     /// Counts the changes of this replica.
     private(set) var revision: UInt64 = 0
@@ -31,7 +33,8 @@ package struct TaskTable: Sendable {
     private var grown: [TaskID] = []
     /// How many rows could not be read at the start; peers send those tasks again.
     package private(set) var damagedRows = 0
-    /// Collected records that were still on disk at startup; dropped with the first event.
+    /// The collected tasks whose records were still on disk at startup; those records are dropped
+    /// when the first event is handled.
     private var collectedAtStart: [TaskID] = []
 
     // The following components each maintain their own invariants.
@@ -84,10 +87,10 @@ package struct TaskTable: Sendable {
         var isNews: Bool { self == .grown || self == .named }
     }
 
-    /// Merges a local or a peer's delta.
+    /// Merges a delta from this node or from a peer.
     ///
     /// If the merge fails, the delta's dots are not recorded, so anti-entropy resends it. `sight`
-    /// is a cached lookup of the task; a delta that it shows as merged is skipped.
+    /// is a cached lookup of the task, used to skip a delta that is already merged.
     mutating func join(
         _ delta: inout TaskDelta, from source: TaskRecord.Source, at now: Instant,
         seen sight: Sight? = nil
@@ -147,7 +150,8 @@ package struct TaskTable: Sendable {
     private mutating func note(_ taken: TaskRecord.Taken, of id: TaskID) {
         for number in taken.newDots.indices {
             index.set(id, for: taken.newDots[number])
-            // Bound the unwritten dots if the disk hangs; peers resend the omitted ones.
+            // Limit the dots that wait to be written, in case the disk hangs. Peers resend the
+            // changes whose dots are omitted.
             guard writes.next.dots.intervalCount < configuration.intervalsMax else { continue }
             writes.next.dots.insert(taken.newDots[number])
         }
@@ -165,8 +169,8 @@ package struct TaskTable: Sendable {
         if taken.hasGrown { grown.append(id) }
         let isLinkNew = taken.isRecordNew || taken.isCloseNew || taken.replacedSubmission != nil
         let isIndexed = isLinkNew || taken.hasFolded || taken.replacedCloseTime != nil
-        // Continue even if the delta adds only a dot: when two nodes fold the same results,
-        // `foldRevisions` needs both dots.
+        // Continue even if the delta has a new dot but no new content. That happens when two nodes
+        // fold the same chunk results, and `foldRevisions` must record both nodes' dots.
         guard isIndexed || !taken.hasGrown && !parts.isEmpty, let position = tasks.position(of: id)
         else { return }
         if taken.isCloseNew {
@@ -191,8 +195,8 @@ package struct TaskTable: Sendable {
     ) {
         guard record.content.close != nil else { return }
         if let time = taken.replacedCloseTime { closed.rerank(record, from: time) }
-        // A replaced submission differs in `isFolded` only if a task reused the ID of a chunk or
-        // result page.
+        // The old and the new submission differ in `isFolded` only if a task reused the ID of a
+        // chunk or result page.
         let wasPart = taken.replacedSubmission.map { $0.content.spec.kind.isFolded }
         let wasInHistory = !taken.isCloseNew && !(wasPart ?? record.kind.isFolded)
         if record.kind.isFolded {
@@ -223,7 +227,7 @@ package struct TaskTable: Sendable {
     struct Sight {
         /// The position of the task's record in `tasks`.
         var place: Tasks.Position
-        /// Whether the delta can be merged into the record as of `revision`.
+        /// Whether the delta could be merged into the record when the record was at `revision`.
         var fit: TaskRecord.Fit
         var revision: UInt64
     }
@@ -254,7 +258,8 @@ package struct TaskTable: Sendable {
 
     // MARK: Removing
 
-    /// Merges the submission dots that a peer has collected, and drops their records.
+    /// Adds the birth dots of tasks that a peer has collected to this node's collected set, and
+    /// drops those tasks' records.
     mutating func learnCollected(_ births: DotSet, _ io: inout TableIO) {
         var ids: [TaskID] = []
         for (origin, interval) in births.subtracting(collected)
@@ -286,7 +291,8 @@ package struct TaskTable: Sendable {
         guard let record = tasks.remove(record.id) else { return }
         if let state = record.countedState { stateCounts[state, default: 0] -= 1 }
         unlink(record.id, record.spec, at: io.now)
-        // A chunk or result page has only one submission dot, so its ID need not be remembered.
+        // A chunk or result page cannot return with a different birth dot, so `collectedTasks` need
+        // not remember its ID.
         if !record.kind.isFolded {
             closed.remove(record)
             if !configuration.mutation.isOn(.forgetsCollected) { collectedTasks.insert(record.id) }
@@ -310,7 +316,7 @@ package struct TaskTable: Sendable {
 
     // MARK: Before and after each event
 
-    /// Drops the records that were found on disk though they were collected.
+    /// Drops the records of already collected tasks that were still on disk at startup.
     mutating func dropCollectedAtStart(_ io: inout TableIO) {
         guard !collectedAtStart.isEmpty else { return }
         drop(collectedAtStart.compactMap { tasks[$0] }, &io)
@@ -383,7 +389,8 @@ package struct TaskTable: Sendable {
             runningTime.resume(from: row.endSeenMinutes)
         }
         if damagedRows > 0 {
-            // A record is missing, so the saved context may list dots whose changes are lost.
+            // A damaged record was lost, so the saved causal context may list changes that are
+            // gone. Use only the readable records' dots.
             context = readable
         } else {
             // Add the records' own dots, in case the write of the context was lost.
@@ -392,7 +399,8 @@ package struct TaskTable: Sendable {
         for id in tasks.keys {
             if let position = tasks.position(of: id) { countState(at: position) }
         }
-        // The tasks' ages are known only now that the running time is restored.
+        // Add ended tasks to the history only now, since their ages depend on the restored
+        // `runningTime`.
         let records = tasks.values
         for record in records where record.content.close != nil && !record.kind.isFolded {
             closed.add(record, age: runningTime.ran(since: record.endSeenMinutes), at: now)

@@ -68,7 +68,7 @@ extension TestCluster {
         _ checks: [String], of scenarios: [String], as label: String = "",
         _ variables: [String: String] = [:]
     ) async throws {
-        // A rootless node's user may not be able to read the checkout.
+        // Copy the scripts, since a rootless node's user may not be able to read the checkout.
         let scripts = folder.appendingPathComponent("scripts\(label)")
         try FileManager.default.createDirectory(at: scripts, withIntermediateDirectories: true)
         for name in scenarios {

@@ -53,8 +53,8 @@ struct EnvironmentTests {
         logged "$id" 'c ACGT'
         """#
 
-    /// A shell script; its helper `same COMMAND…` checks that a command prints the same as a task
-    /// and locally.
+    /// A shell script whose helper `same COMMAND…` checks that a command's output is the same
+    /// whether it runs locally or as a task.
     private static let shell = #"""
         same() { expected=$("$@"); [ "$(client run --here ${with:-} "$@")" = "$expected" ]; }
         unset LANGUAGE $(env | grep -Eo '^(PYTHON|LC_)[A-Z_]+')

@@ -35,8 +35,8 @@ struct HomePropertyTests {
                 let place =
                     programs.pick([#""$PWD"/"#, #""$1"/"#]) + programs.pick(["d", "d/x", "x"])
                 let top = programs.pick([place, place, #""$1""#, #""$2""#, #""${2%/*}""#])
-                // Split the path with quotes, so that the client does not treat it as a path that
-                // the user named in the command.
+                // Break the path up with empty quotes, so that the client does not recognize it as
+                // a path named by the user.
                 let victim = programs.pick([
                     #""$HOME"/vic""tim"#, #"../vic""tim"#, #"../../vic""tim"#,
                 ])

@@ -7,8 +7,8 @@ import Testing
 struct KeptWorkTripTests {
     /// Shell helpers that read the output of `client status`.
     ///
-    /// `printed TASK LINE LABEL` prints the first suggested command that has the label LABEL and
-    /// comes after the line that starts with LINE.
+    /// `printed TASK LINE LABEL` finds the line that starts with LINE, and prints the next
+    /// suggested command with the label LABEL.
     private static let helpers = #"""
         printed() { client status "$1" | sed -n "/^$2/,\$s/^  $3: *//p" | head -n 1 | grep .; }
         shows() { client status "$1" | grep -q "$2"; }

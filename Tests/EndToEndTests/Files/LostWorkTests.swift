@@ -3,7 +3,8 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Files that were never stored, or whose store is damaged, with real daemons and the real client.
+/// Tests what happens to a task's files if they were never stored or their blobs are damaged, using
+/// real daemons and clients.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct LostWorkTests {
     /// Shell helpers for results that could not be stored.

@@ -5,12 +5,11 @@ import Testing
 
 /// Runs random programs locally in one folder, and with `--here --delete` in another.
 ///
-/// After each run the folders are equal, or the client has reported each path that differs.
+/// After each run the folders must be equal, or the client must have reported each differing path.
+/// In a project, the programs run from a subfolder, and no difference is allowed.
 ///
-/// In a project the programs run from a subfolder, and the folders are always equal.
-///
-/// Removal of a file that was never uploaded cannot be detected, so the programs clear an ignored
-/// folder only to fill it again.
+/// The client cannot detect the removal of a file that it never uploaded, so a program that clears
+/// an ignored folder always refills it.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct ResultPropertyTests {
     /// A random test case; the lowest three bits of its seed choose the options.

@@ -2,7 +2,8 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Results that nobody has downloaded yet, with real daemons, disks and the real client.
+/// Tests the handling of results that nobody has downloaded yet, using real daemons, disks and
+/// clients.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct UnfetchedResultTests {
     /// Shell functions: `detach NAME WORD…` runs a detached task to its end, and `fate TASK STATE`

@@ -22,7 +22,7 @@ extension FileCluster {
         return spec
     }
 
-    /// The requests to store an attempt's checkpoint that its daemon has made since it started.
+    /// The `storeCheckpoint` requests for this attempt, made since its node's daemon last started.
     func checkpointRequests(of attempt: Attempt) -> [CheckpointRequest] {
         self[attempt.node].blobCommands.compactMap {
             if case .storeCheckpoint(attempt.id, let request) = $0 { request } else { nil }

@@ -29,7 +29,7 @@ extension FileCluster {
         try node(index) { $0.dataSets.kept(at: wallTime(of: index)) }
     }
 
-    /// A task with a data set; only `node` can run it, if one is named.
+    /// A spec that mounts the data set `name`; if `node` is given, only that node can run it.
     static func spec(data name: String, version: String? = nil, on node: Int? = nil) -> TaskSpec {
         var spec = spec(on: node)
         spec.data = [DataMount(name: name, version: version, path: "/work/data")]

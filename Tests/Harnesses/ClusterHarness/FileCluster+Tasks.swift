@@ -13,7 +13,7 @@ import Testing
 
 /// Helpers for numbered tasks, their dependencies, and delayed task table messages.
 extension FileCluster {
-    /// A task without files; only `node` can run it, if one is named.
+    /// A spec without files; if `node` is given, only that node can run it.
     static func plain(after dependencies: [Dependency] = [], on node: Int? = nil) -> TaskSpec {
         var spec = spec(on: node)
         spec.files = nil

@@ -96,7 +96,7 @@ final class FileCluster {
         TaskID(Wide128(high: 0x0190_0000_0000_7000, low: 1 << 63 | number))
     }
 
-    /// A task with files; only `node` can run it, if one is named.
+    /// A spec for a task with files; if `node` is given, only that node can run it.
     static func spec(inputs: FileTree? = nil, on node: Int? = nil) -> TaskSpec {
         var spec = TaskSpec(command: ["make"])
         spec.files = TaskFiles(inputs: inputs)

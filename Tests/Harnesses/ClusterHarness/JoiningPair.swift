@@ -10,7 +10,8 @@ import Model
 @testable import Scheduling
 @testable import Table
 
-/// A bootstrap node and a non-voting joiner, whose disk writes the test completes.
+/// A bootstrap node and a non-voting node that joins it; the test decides when the joiner's disk
+/// writes complete.
 struct JoiningPair {
     private(set) var nodes: [Node] = []
     private(set) var answer: NodeReply?

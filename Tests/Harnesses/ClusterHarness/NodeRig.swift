@@ -28,7 +28,8 @@ struct NodeRig {
     var storesOutputs = true
     /// Whether the image store answers that it has no image; otherwise it does not answer.
     var lacksImages = false
-    /// How many more writes succeed; then the power fails, and none is answered.
+    /// How many more disk writes succeed before a simulated power failure, after which no write
+    /// completes.
     private var writesLeft: Int
     /// A database space whose writes fail; all later writes fail too, until the node gets the
     /// error.

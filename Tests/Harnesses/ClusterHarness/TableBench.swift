@@ -27,8 +27,8 @@ struct TableBench {
     var copies: [TaskID: Int] = [:]
     /// Replicas that are gone for good.
     var lost: Set<Int> = []
-    /// How often a replica suspected that a duplicate uses its boot ID, and chose a new origin for
-    /// its dots.
+    /// How often a replica suspected a duplicate node of using the same boot ID, and switched to a
+    /// new ID for its dots.
     var duplicateSuspicions = 0
     var submitFailures: [TaskID] = []
     /// For each replica, the peers whose disks it reported as stalled.

@@ -2,7 +2,7 @@ package import Model
 
 /// A decoder of untrusted bytes, wrapped for fuzzing.
 ///
-/// `Decoders/` has a list for each target; fuzzing and its tests go through all of them.
+/// The folder `Decoders/` lists each target's decoders; the fuzzer and its tests run them all.
 package struct ByteDecoder: Sendable {
     /// What a decoder guarantees about re-encoding a decoded value.
     package enum Form: Sendable {

@@ -4,7 +4,8 @@ package import Model
 
 /// Fakes the stored rows of a node that has joined and left, without running it.
 package enum PastVisitor {
-    /// The rows that each member stores for fake node `number`; `sponsor` issued its join token.
+    /// The database rows that every node stores about a fake node that joined through `sponsor` and
+    /// left; `number` determines its key.
     package static func rows(
         _ number: Int, by token: JoinToken, sponsor: NodeKey, scheme: any SignatureScheme
     ) -> [DurableWrite] {

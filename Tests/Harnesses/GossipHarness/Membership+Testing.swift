@@ -16,7 +16,8 @@ extension Membership {
         perform(actions) { _ in }
     }
 
-    /// Picks accusations against recently dead nodes, as carried by a probe that has no rumours.
+    /// Picks the accusations against recently dead nodes that a probe repeats when it has no other
+    /// rumours to carry.
     mutating func drawReminders() -> [Rumour] {
         SuspicionRules.drawReminders(table: table, context: &context)
     }

@@ -1,9 +1,9 @@
 import Model
 
-/// The CPU time that the machines of a `VirtualNetwork` need, and the queues in which their events wait.
+/// Simulates the CPU time and event queues of the machines in a `VirtualNetwork`.
 ///
-/// A machine handles one event at a time, and a due timer before the next packet, as an event loop does.
-/// Machines that share cores take turns.
+/// Like an event loop, a machine handles one event at a time, and runs due timers before the next
+/// packet. Machines that share cores take turns.
 struct Processors {
     struct Costs {
         var datagram: Duration

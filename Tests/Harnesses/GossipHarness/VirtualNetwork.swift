@@ -47,7 +47,7 @@ final class VirtualNetwork {
     enum Event {
         case packet([UInt8], from: Int, Channel)
         case wake
-        /// An event whose CPU time has been spent, so that it can now be delivered.
+        /// An event whose simulated processing time has passed, so that it can now be delivered.
         indirect case handled(Event)
     }
 

@@ -19,7 +19,8 @@ struct TimedOperation<Operation> {
     var returned: Int64?
 }
 
-/// Looks for an order of the operations that explains a history.
+/// Searches for a sequential order of concurrent operations that is consistent with their timing
+/// and results.
 ///
 /// Source: Wing and Gong, "Testing and Verifying Concurrent Objects" (1993), with the cache of
 /// visited configurations from Lowe, "Testing for Linearizability" (2017), as in Porcupine.

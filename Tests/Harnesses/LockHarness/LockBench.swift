@@ -53,10 +53,11 @@ final class LockBench {
     /// Redirects the messages for a machine to one of its duplicates; by default the original gets
     /// them.
     var mailboxes: [Int: Int] = [:]
-    /// Redirects one sender's messages for a machine to one of its duplicates; overrides
-    /// `mailboxes`.
+    /// For a (sender, receiver) pair, the duplicate that gets the messages in the receiver's place;
+    /// overrides `mailboxes`.
     var privateMail: [Cut: Int] = [:]
-    /// Whether a copy of a voter's disk detects that it is a copy, as real nodes do.
+    /// Whether a node started from a copy of a voter's disk detects that it is a duplicate, as real
+    /// nodes do.
     var knowsCopies = false
     /// Whether duplicates have their original's machine ID, as when all come from one image.
     var areMachinesAlike = false

@@ -107,7 +107,8 @@ struct LockHistory {
         }
     }
 
-    /// Completes the task's first pending operation that matches the answer, and returns it.
+    /// Records the lock's answer in the task's first pending operation that it matches, and returns
+    /// that operation.
     @discardableResult
     private mutating func end(
         _ task: TaskID, _ number: Int, _ now: Int64,

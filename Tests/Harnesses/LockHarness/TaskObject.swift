@@ -62,8 +62,8 @@ struct TaskObject: SequentialObject {
             return .acquire(node, session, answer)
         }
 
-        /// This pending release or close with the lock's answer filled in; `nil` if the answer is
-        /// for another operation.
+        /// Returns this unanswered `release` or `close` with the lock's answer filled in; `nil` if
+        /// the answer is for another operation.
         func answeredEnd(token: FencingToken?, _ outcome: TaskOutcome?) -> Operation? {
             switch self {
             case .release(let node, let own, nil):

@@ -8,8 +8,8 @@ package import Testing
 /// limit counts from when it is allowed to start.
 package struct CoreShare: TestTrait, SuiteTrait, TestScoping {
     fileprivate static let slotsPerCore = 3
-    /// The most cores that are used; running more clusters at once would exhaust a stock kernel's
-    /// inotify instances.
+    /// The most cores that tests may use; running more clusters at once would exceed the kernel's
+    /// default limit on inotify instances.
     private static let coresMax = 4
 
     private static let slots: TestSlots = {
@@ -58,6 +58,7 @@ package struct CoreShare: TestTrait, SuiteTrait, TestScoping {
 extension Trait where Self == CoreShare {
     /// For a suite whose tests mostly wait.
     package static var sharesCore: Self { CoreShare(share: 1) }
-    /// For a suite whose tests keep a core busy, block a thread, or race a deadline of the product.
+    /// A trait that reserves a whole core, for tests that keep a core busy, block a thread, or must
+    /// finish a step before one of Magpie's timeouts.
     package static var needsCore: Self { CoreShare(share: CoreShare.slotsPerCore) }
 }

@@ -1,9 +1,10 @@
 import Glibc
 
-/// Makes a file that this process has just written executable, and returns once it can be run.
+/// Sets a newly written file's execute bits, and waits until the file can be run.
 ///
-/// A child that another test starts inherits the write descriptor until its `exec`, and until then
-/// running the file fails with ETXTBSY. The kernel grants a read lease only when no writer is left.
+/// Another test's child process may hold the inherited write descriptor until its `exec`, and
+/// running the file meanwhile fails with ETXTBSY. So this waits for a read lease (`F_SETLEASE`),
+/// which the kernel grants only when no writer is left.
 package func makeExecutable(_ path: String) {
     chmod(path, 0o755)
     let file = open(path, O_RDONLY | O_CLOEXEC)

@@ -52,7 +52,7 @@ extension Trait where Self == ConditionTrait {
     /// For a test that runs containers, as root.
     package static var needsContainers: Self { .skipped(for: Prerequisites.containerObstacle) }
 
-    /// For a test that runs these programs, or reads these absolute paths.
+    /// A trait that skips a test if any of these programs or absolute paths is missing.
     package static func needs(_ names: String...) -> Self {
         .skipped(for: Prerequisites.obstacle(lacking: names))
     }

@@ -1,4 +1,4 @@
-/// A weighted semaphore that lets tests run while the slots that they take fit within a capacity.
+/// A weighted semaphore that limits the total number of slots held by running tests.
 package actor TestSlots {
     private struct Waiter {
         let share: Int

@@ -36,7 +36,7 @@ enum ClusterDecoders {
         // Decoding skips unreadable deltas, so re-encoding may change the bytes.
         ByteDecoder(TableDeltas.self, .settled),
         ByteDecoder(TableMessage.self, .settled),
-        // Re-encoding drops received patches that are not yet matched to an attempt's row.
+        // Re-encoding drops each `RowPatch` that is not yet matched to an attempt's row.
         ByteDecoder(TaskDelta.self, .settled),
         ByteDecoder(TaskRecord.Close.self),
         ByteDecoder(TaskRecord.Submission.self, .settled),

@@ -14,7 +14,8 @@ enum LockDecoders {
         ByteDecoder(LockOperation.self),
         ByteDecoder(LockRequest.self),
         ByteDecoder(LockResult.self),
-        // Rows of older versions lack the IDs of the machine or its boot, which re-encoding adds.
+        // Older versions' rows lack the machine ID or the ID of the machine's boot; re-encoding
+        // adds them.
         ByteDecoder(LockSessionRow.self, .settled),
         ByteDecoder(LockTable.self),
         ByteDecoder(LockTable.Client.self),

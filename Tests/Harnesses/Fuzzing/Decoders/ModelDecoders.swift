@@ -78,8 +78,9 @@ enum ModelDecoders {
         ByteDecoder("Model.ChunkLog", .unwritten, chunkLog),
     ]
 
-    /// Checks that a log gives the same events wherever it is split, both when read raw and when
-    /// read as records.
+    /// Checks that a chunk's log parses to the same events however it is split into pieces.
+    ///
+    /// The log is `bytes` as given, followed by the same bytes framed as records.
     private static func chunkLog(_ bytes: [UInt8]) throws -> [UInt8] {
         let framed = bytes.split(separator: 0).flatMap { ChunkLog.frame(Array($0)) }
         let stream = bytes + framed

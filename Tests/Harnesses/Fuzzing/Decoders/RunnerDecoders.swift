@@ -6,8 +6,8 @@ import Model
 
 /// The decoders of untrusted bytes and text in `Runner`.
 ///
-/// Some can only read files. Their input goes into a temporary folder, below `TMPDIR` or in memory,
-/// which is removed afterwards.
+/// Some accept only files, so their input is written to a temporary folder (below `TMPDIR` or in
+/// memory) and removed afterwards.
 enum RunnerDecoders {
     static let all: [ByteDecoder] = [
         ByteDecoder("Runner.CDISpec", .unwritten) { bytes in
@@ -96,8 +96,8 @@ enum RunnerDecoders {
 
     // MARK: Archives
 
-    /// Fixes the archive's header checksums; otherwise almost every mutation would be rejected by
-    /// them.
+    /// Recomputes the tar headers' checksums, or almost every fuzzed archive would be rejected for
+    /// a bad checksum.
     private static func sealed(_ bytes: [UInt8]) -> [UInt8] {
         var bytes = bytes
         for begin in stride(from: 0, to: bytes.count - 511, by: 512)
