@@ -9,8 +9,10 @@ import NIOPosix
 import NodeIO
 import NodeInspection
 
-/// A node that only claims: the shipped membership, lock, transport and store on one event loop,
-/// with real sockets and disk, but no task table or containers.
+/// A reduced node that only claims tasks, and has no task table or containers.
+///
+/// It runs the production membership, lock, transport and store on one event loop, with real
+/// sockets and a real disk.
 final class ClaimNode: @unchecked Sendable {
     let loop: any EventLoop
     private let transport: Transport

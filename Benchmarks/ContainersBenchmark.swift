@@ -3,7 +3,8 @@ import Foundation
 import Model
 import Runner
 
-/// Measures container throughput and start latency against plain conmon, crun and podman.
+/// Compares Magpie's container throughput and start latency with those of plain conmon, crun and
+/// podman.
 struct ContainersBenchmark: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "containers",

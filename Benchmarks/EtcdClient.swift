@@ -153,7 +153,8 @@ struct EtcdClient: Sendable {
         func field(_ tag: UInt8, _ bytes: [UInt8]) -> [UInt8] {
             [tag << 3 | 2, UInt8(bytes.count)] + bytes
         }
-        // Compare: result EQUAL (0, left out), target CREATE (1), key, create_revision 0.
+        // etcd's `Compare` message: result = EQUAL (0), target = CREATE (1), the key, and
+        // create_revision = 0.
         let compare = [1 << 3 | 0, 0, 2 << 3 | 0, 1] + field(3, key) + [5 << 3 | 0, 0]
         let put = field(1, key) + field(2, Array("holder".utf8))
         return field(1, compare) + field(2, field(2, put))

@@ -4,14 +4,15 @@ import Foundation
 struct ProcessMemory {
     /// All resident pages (`VmRSS`), including program text that processes share in the page cache.
     var residentMiB = 0.0
-    /// Heap, stacks and written data (`RssAnon`): the part that each additional process costs.
+    /// The resident heap, stacks and modified data (`RssAnon`), which processes do not share, so
+    /// each additional process costs this much.
     var anonymousMiB = 0.0
     /// The most that has been resident at once (`VmHWM`).
     var peakMiB = 0.0
 }
 
 extension ProcessMemory {
-    /// Reads the sizes of a process; they are zero if it has exited.
+    /// Reads a process's memory use; all values are zero if the process has exited.
     init(of process: some BinaryInteger) {
         let status = (try? String(contentsOfFile: "/proc/\(process)/status", encoding: .utf8)) ?? ""
         let lines = status.split(separator: "\n").map { $0.split(whereSeparator: \.isWhitespace) }

@@ -67,7 +67,8 @@ private struct QueueMix {
     var fittingCount = Int.max
 }
 
-/// A simulated full node whose tasks end one at a time, while its queue is kept at one length.
+/// Simulates a fully loaded node whose tasks end one at a time, while its queue length stays
+/// constant.
 private final class BackloggedNode {
     /// Mean times in microseconds.
     struct Times {
@@ -75,7 +76,8 @@ private final class BackloggedNode {
         var choice = 0.0
         /// The time of one stealing pass, plus queueing, claiming and ending one task.
         var cycle = 0.0
-        /// The time to find waiting tasks overtaken by smaller ones; done at most once a second.
+        /// The duration of one scan for waiting tasks that smaller tasks have overtaken; a node
+        /// scans at most once a second.
         var look = 0.0
     }
 

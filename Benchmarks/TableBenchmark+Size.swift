@@ -6,7 +6,8 @@ import NodeIO
 
 /// Measures the disk size of tasks, and the state left by collected tasks.
 extension TableBenchmark {
-    /// The most tasks to write to a real database, each submitted, claimed and started.
+    /// The maximum number of tasks that the benchmark writes to a real database; each is submitted,
+    /// claimed and started.
     private static let diskTasksMax = 20_000
 
     func measureDisk(into report: inout [String: Double]) throws {
@@ -40,8 +41,8 @@ extension TableBenchmark {
 
     /// Measures the set of collected dots for a million submissions from a thousand boot IDs.
     ///
-    /// A tenth of the tasks are not collected. These are the newest tasks in one measurement, as is
-    /// typical, and randomly scattered tasks in the other.
+    /// A tenth of the tasks stay uncollected. Two cases are measured: the typical one, in which
+    /// those are the newest tasks, and one in which they are randomly scattered.
     func measureCollected(into report: inout [String: Double]) {
         let origins = 1_000 as UInt64
         let perOrigin = 1_000 as UInt64

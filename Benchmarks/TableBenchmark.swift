@@ -65,7 +65,8 @@ struct TableBenchmark: ParsableCommand {
     }
 
     func id(_ number: Int) -> TaskID {
-        // Like real UUIDv7s: a few per millisecond, in time order, with the other bits random.
+        // Imitate real UUIDv7s: a few IDs per millisecond, in time order, with random bits after
+        // the timestamp.
         var random = SeededGenerator(seed: UInt64(number))
         return TaskID(
             at: WallTime(milliseconds: 1_700_000_000_000 + Int64(number) / 4), using: &random)
@@ -117,8 +118,10 @@ struct TableBenchmark: ParsableCommand {
             Double(filledAllocated - specsAllocated) / count - specAllocated)
     }
 
-    /// Builds the tasks' specs alone, reserving the array's capacity so that growing frees no
-    /// memory.
+    /// Builds only the tasks' specs, without a table.
+    ///
+    /// The array's capacity is reserved first, since reallocating it would leave freed memory
+    /// behind.
     private func decodedSpecs() -> [TaskSpec] {
         var specs: [TaskSpec] = []
         specs.reserveCapacity(tasks)
@@ -128,7 +131,8 @@ struct TableBenchmark: ParsableCommand {
         return specs
     }
 
-    /// A replica with all tasks submitted, claimed and started, that has merged a peer's delta.
+    /// Builds a replica in which all tasks are submitted, claimed and started, and merges a peer's
+    /// delta into it.
     private func filled() -> TableReplica {
         var cluster = TableCluster(count: 1)
         for number in 0..<tasks {
@@ -220,7 +224,8 @@ struct TableBenchmark: ParsableCommand {
         report["updates_received_per_cpu_s"] = (Double(tasks) / elapsed).rounded()
     }
 
-    /// Measures how anti-entropy repairs randomly chosen tasks, by causal context and by key range.
+    /// Measures how anti-entropy repairs replicas that differ in random tasks, first by comparing
+    /// causal contexts and then by comparing key ranges.
     private func measureRepair(into report: inout [String: Double]) {
         var cluster = TableCluster(count: 2, keepsDisks: true)
         for number in 0..<tasks { submit(number, at: 0, in: &cluster) }

@@ -114,7 +114,8 @@ struct FilesTrial {
         return result.closureResult
     }
 
-    /// Polls a process's peak memory until canceled, as it is unreadable after the process exits.
+    /// Polls a process's peak memory until the caller cancels; the value cannot be read once the
+    /// process has exited.
     private static func peakMiB(of process: Int32) async -> Double {
         var peak = 0.0
         while (try? await Task.sleep(for: .milliseconds(50))) != nil {

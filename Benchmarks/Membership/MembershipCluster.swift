@@ -15,7 +15,8 @@ final class MembershipCluster {
     private let folder: String
     private var processes: [Int: WatchedProcess] = [:]
 
-    /// The timeout for a membership change, also reported as the duration of one that times out.
+    /// The timeout for a membership change; a change that times out is reported as having taken
+    /// this long.
     static let patienceSeconds = 90.0
 
     /// The upper bound on (members joining at once) × (cluster size).
@@ -94,7 +95,7 @@ final class MembershipCluster {
         try await program.leave(place(number), process)
     }
 
-    /// Waits for the process of a member that has left to exit.
+    /// Waits until a node's process exits after the node has left the cluster.
     func reap(_ number: Int) { processes.removeValue(forKey: number)?.reap() }
 
     /// Ends all members at once.

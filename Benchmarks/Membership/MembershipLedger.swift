@@ -12,11 +12,11 @@ enum ShownState: Sendable {
 enum MembershipLine: Sendable {
     /// The member is running, and its peers identify it by this key.
     case ready(key: String)
-    /// The member with this key changed state in the logging member's list.
+    /// The node that wrote the log line now sees the node with this key in a new state.
     case changed(key: String, ShownState)
 }
 
-/// Records the states that members have logged for each other, and when each line was read.
+/// Records the membership states that nodes log about their peers, and when each log line was read.
 final class MembershipLedger: Sendable {
     typealias Instant = ContinuousClock.Instant
 

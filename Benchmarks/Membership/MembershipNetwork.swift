@@ -16,10 +16,10 @@ enum NetworkFault: Sendable {
     case split
 }
 
-/// The benchmark's network, with one network namespace per member.
+/// The benchmark's network, with one network namespace per node.
 ///
-/// A veth pair links each to the benchmark's own namespace, which routes all packets between
-/// members; iptables rules there inject the faults. The namespaces and their processes end with the
+/// A veth pair links each node's namespace to the benchmark's namespace, which routes all packets
+/// and injects faults with iptables rules. The namespaces and their processes end with the
 /// benchmark (see `enter`).
 struct MembershipNetwork: Sendable {
     /// Whether network faults can be injected, which requires `iptables`.

@@ -47,8 +47,9 @@ struct MagpieMembership: MembershipProgram {
     /// Copies the daemon into a folder, so that it starts as fast as an installed program like
     /// Serf.
     ///
-    /// The linker writes out of order, which leaves its output in the page cache as single pages. A
-    /// copy, or a file read from disk, is cached in large pieces and starts in 10% less time.
+    /// The linker writes out of order, so a freshly linked executable sits in the page cache as
+    /// single pages. A copied executable, like one read from disk, is cached in large pieces and
+    /// starts in 10% less time.
     init(in folder: String) throws {
         daemon = "\(folder)/daemon"
         try FileManager.default.copyItem(atPath: BenchNode.path("daemon").string, toPath: daemon)

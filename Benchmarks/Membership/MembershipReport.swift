@@ -2,15 +2,15 @@
 struct MembershipAim {
     /// The largest value that meets the goal.
     ///
-    /// For a time or a load it applies to the median of all trials, and for a count to the worst
+    /// Durations and loads are judged by the median of all trials; counts are judged by the worst
     /// trial.
     let limit: Double
     let isCount: Bool
 
-    /// Looks up a figure's goal; `nil` if it has none.
+    /// Looks up the goal for the measurement `name`; `nil` if it has none.
     ///
-    /// Time limits are set for 20 and 40 members; sizes in between use those for 40. Larger
-    /// clusters have limits only for counts.
+    /// Goals for durations exist for 20 and 40 nodes, and sizes in between use the goals for 40.
+    /// Larger clusters have goals only for counts.
     init?(_ name: String, nodes: Int) {
         let isSmall = nodes <= 20
         switch name {

@@ -70,7 +70,8 @@ struct MembershipTrial {
         }
     }
 
-    /// Counts the failure reports since `begin`, except expected ones, for which `isDue` is true.
+    /// Counts the node failures reported since `begin`, except those that `isDue` marks as
+    /// expected.
     private mutating func count(
         _ name: String, since begin: ContinuousClock.Instant,
         unless isDue: (MembershipLedger.Change) -> Bool = { _ in false }
@@ -129,7 +130,8 @@ struct MembershipTrial {
         cluster.send(SIGCONT, to: victim)
     }
 
-    /// Restarts a member once after its failure was detected, and once right after a kill.
+    /// Kills and restarts a node twice: first after its peers have detected the failure, then
+    /// without waiting.
     private mutating func restart() async throws {
         var begin = Clock.now
         cluster.kill(victim)

@@ -40,7 +40,7 @@ package struct LimitAudit {
         limits.limit(kind, of: submitter)
     }
 
-    /// How many of a submitter's plain tasks are unfinished, and not preemptible or canceled.
+    /// Counts a submitter's unfinished plain tasks, excluding preemptible and canceled tasks.
     package func unfinishedCount(of submitter: String?) -> Int {
         table.records.count {
             $0.isListed && !$0.state.isTerminal && !$0.isCancelRequested && $0.kind.runs

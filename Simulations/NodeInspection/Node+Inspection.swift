@@ -41,7 +41,7 @@ extension Node {
         return writer.bytes
     }
 
-    /// The chunk that a row belongs to; `nil` for any other ID.
+    /// The array and chunk number of `task`; `nil` unless the table holds that task as a chunk.
     package func chunkID(of task: TaskID) -> ChunkID? {
         table.record(task)?.spec.chunkID
     }

@@ -6,8 +6,8 @@ package import Model
 @testable import Table
 
 extension Node {
-    /// Finds a multi-node task that this node asks to claim although too few nodes have room for
-    /// it.
+    /// A multi-node task whose claim this node is requesting, although too few nodes have room for
+    /// the task.
     ///
     /// Free room is recounted from the table, independently of the scheduler's plan. The resources
     /// of preemptible tasks count as free.

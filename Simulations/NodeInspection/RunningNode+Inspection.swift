@@ -44,7 +44,8 @@ extension RunningNode {
     /// How many IDs of collected tasks the task table remembers; the lock keeps the same number.
     package var recentlyCollectedCount: Int { ask { $0.table.collectedTasks.count } }
 
-    /// The sequence numbers of one origin's submissions that the task table has collected.
+    /// The sequence numbers of the collected tasks that were submitted through the daemon with boot
+    /// ID `origin`.
     package func collectedBirths(of origin: BootID) -> [ClosedRange<UInt64>] {
         ask { $0.table.collected.intervals(of: origin.value) }
     }

@@ -2,10 +2,10 @@ package import Model
 
 @testable package import Gossip
 
-/// A cluster whose members all know each other from the beginning.
+/// A cluster whose nodes all know each other from the start.
 ///
-/// For simulations of more nodes than could join one after another: all start with the same member
-/// list, and share its storage until it changes.
+/// It serves simulations that are too large to join nodes one by one. All nodes start with the same
+/// member list, whose storage is copy-on-write.
 package struct FormedCluster: Sendable {
     /// One member's identity, address and metadata.
     package struct Seat: Sendable {
@@ -72,9 +72,10 @@ package struct FormedCluster: Sendable {
 }
 
 extension Membership {
-    /// Starts as a member of a formed cluster, with randomly staggered timers.
+    /// Starts the node `seat` as a member of an already formed cluster, with randomly staggered
+    /// timers.
     ///
-    /// - Throws: `outOfBounds` when the metadata is too large, or the seat is not in the cluster.
+    /// - Throws: `outOfBounds` if the metadata is too large, or `seat` is not in `cluster`.
     package init(
         _ seat: FormedCluster.Seat, of cluster: FormedCluster, configuration: GossipConfiguration,
         seed: UInt64, wallTime: WallTime, at now: Instant

@@ -4,9 +4,10 @@ package import Model
 
 /// Decodes gossip packets for debugging, without verifying them.
 package enum GossipInspection {
-    /// Describes a packet, and returns its payload if that is for another part of the node.
+    /// Describes a gossip packet, or returns its payload if it carries a message for another
+    /// component.
     ///
-    /// Only simulated nodes' datagrams can be read, since their encryption is a stand-in.
+    /// Only simulated nodes' datagrams can be read, since they are not really encrypted.
     package static func describe(
         _ bytes: [UInt8], via channel: Channel
     ) -> (text: String, payload: [UInt8]?) {
@@ -33,8 +34,9 @@ package enum GossipInspection {
         return number
     }
 
-    /// The message kind bytes of a ping and of a challenge, which is a member's reply to a joiner's
-    /// first packets.
+    /// The bytes that identify a gossip message as a ping or as a challenge.
+    ///
+    /// A challenge is a node's reply to a joining node's first packets.
     package static let (pingKind, challengeKind) = (
         GossipMessage.Kind.ping.rawValue, GossipMessage.Kind.challenge.rawValue
     )

@@ -22,7 +22,7 @@ enum RunsUnderWay {
         return slots
     }()
 
-    /// Installs signal handlers that write the runs in progress to standard error.
+    /// Installs signal handlers that list the unfinished simulation runs on standard error.
     static func tellAtEnd() {
         // Initialise the slots now: a signal handler must not allocate.
         _ = slots

@@ -145,7 +145,7 @@ struct ScenarioOptions: ParsableArguments {
     }
 }
 
-/// A number of nodes, or a range of them from which each seed draws its own.
+/// A fixed node count, or a range from which each seed picks a count at random.
 struct NodeCounts: ExpressibleByArgument, CustomStringConvertible {
     private let lowest: Int
     private let highest: Int

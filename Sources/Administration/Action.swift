@@ -33,7 +33,8 @@ package enum Action: TargetAction {
     case wakeScheduler
     /// Carry out a command about this node's drain.
     indirect case drain(DrainCommand, for: DrainStore.Asker)
-    /// Stop copying this node's file trees and tasks to peers for a drain or leave.
+    /// Cancel the handover, in which a draining or leaving node copies its file trees and tasks to
+    /// peers.
     case cancelHandover
     /// The node stays in the cluster after all, and takes work again unless it is being drained.
     case abortLeave
@@ -43,9 +44,9 @@ package enum Action: TargetAction {
     case stop(reason: String)
 }
 
-/// The owner of a disk write, which is notified of the result.
+/// Identifies who requested a disk write, and so who is notified of its result.
 package enum AdminWrite: Sendable {
-    /// The write of a key rotation's rows, after which the driver stores the new key itself.
+    /// The database write for a key rotation; once it is durable, the driver saves the new key.
     case key(PublicKey)
     /// The write of this node's drain state.
     case drain

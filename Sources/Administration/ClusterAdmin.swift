@@ -22,7 +22,8 @@ package struct ClusterAdmin: Sendable {
         case drainUnanswered(UInt64)
     }
 
-    /// How long a client waits for an eviction or a key rotation; an election may come first.
+    /// How long a client waits for an eviction or a key rotation; it allows time for the lock to
+    /// elect a leader first.
     static let keyRingChangeWait: Duration = .seconds(15)
 
     /// Joins a cluster.

@@ -3,7 +3,7 @@ package import Lock
 package import Messaging
 package import Model
 
-/// An operator's request to remove members from the cluster for good; one at a time.
+/// Carries out operators' requests to evict nodes, one request at a time.
 package struct EvictOperation: Sendable {
     private struct Pending: Sendable {
         let request: RequestID

@@ -3,7 +3,8 @@ import Lock
 package import Messaging
 package import Model
 
-/// Operators' requests to declare a node gone for good, which frees the tasks that wait for it.
+/// Carries out operators' requests to declare a node gone for good, which releases that node's
+/// waiting claims.
 package struct ForgetOperation: Sendable {
     /// How many requests may wait for the lock.
     private static let requestsMax = 64

@@ -3,7 +3,7 @@ import Lock
 package import Messaging
 package import Model
 
-/// An operator's request to replace this node's key; one at a time.
+/// Carries out operators' requests to replace this node's key, one request at a time.
 package struct KeyRotation: Sendable {
     private struct Pending: Sendable {
         let request: RequestID
@@ -43,7 +43,10 @@ package struct KeyRotation: Sendable {
         return [timer, .lock(.changeRing(.rotation(rotation)))]
     }
 
-    /// Handles the lock's decision; on approval, `succeeded` follows once membership applies it.
+    /// Handles the lock's decision on a key rotation.
+    ///
+    /// An approved rotation finishes later, in `succeeded`, once `Membership` has applied the new
+    /// key.
     mutating func answered(
         _ answer: RingChangeAnswer, _ membership: inout Membership
     ) -> [Action] {
@@ -90,7 +93,9 @@ package struct KeyRotation: Sendable {
         .persist(membership.keyRows, for: .key(key))
     }
 
-    /// Retries a failed key write later; until then streams use the old key, which peers reject.
+    /// Schedules a retry after saving the node's new key has failed.
+    ///
+    /// Until the key is saved, streams to peers use the old key, which the peers reject.
     package static func saveFailed(_ key: PublicKey, at now: Instant) -> [Action] {
         [.timer(.admin(.keySaveDue(key)), due: now + saveRetryInterval)]
     }

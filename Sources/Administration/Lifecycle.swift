@@ -28,15 +28,17 @@ package struct Lifecycle: Sendable {
         case evicted
     }
 
-    /// A timeout of a step of leaving, or a wake-up for the drain.
+    /// A timer that resumes work on a drain, or that times out one step of leaving the cluster.
     package enum Timer {
         case drain
         case handover(RequestID)
         case voteTransfer(RequestID)
     }
 
-    /// How long a leaving node waits for peers to copy its tasks and for the lock to list its
-    /// waiting claims, counted from the end of its last claim.
+    /// The timeout for a leaving node's handover, which starts when the node's last claim ends.
+    ///
+    /// Within this time, peers must copy the node's tasks, and the lock must list the node's
+    /// waiting claims.
     static let handoverWait = BlobTiming.handoverWait
 
     private let name: String
@@ -50,7 +52,8 @@ package struct Lifecycle: Sendable {
     package var drain: Drain
     /// Whether the machine is shutting down, so that the tasks are being stopped.
     package private(set) var isPoweringOff = false
-    /// Whether the node bootstraps a cluster, and has not written its first rows yet.
+    /// Whether the node is bootstrapping a new cluster, and has not yet written its initial state
+    /// to disk.
     private var isBootstrapping: Bool
     /// Whether the handover is done, and the node has asked to leave the lock's voters.
     package private(set) var hasHandedOver = false
@@ -72,7 +75,8 @@ package struct Lifecycle: Sendable {
 
     // MARK: Starting, draining and stopping
 
-    /// Makes the node active; returns whether it must write the first rows of a new cluster.
+    /// Makes the node active, and returns whether it is bootstrapping a new cluster and so must
+    /// write the cluster's initial state.
     package mutating func start() -> Bool {
         phase = .active
         defer { isBootstrapping = false }
@@ -123,10 +127,11 @@ package struct Lifecycle: Sendable {
         }
     }
 
-    /// Notes the loss of the lock session; a leaving node may need a new one.
+    /// Records that the lock session was lost, and whether a leaving node must therefore open a new
+    /// session.
     ///
     /// An ended session can't release its waiting claims, so their tasks would wait for ever. A new
-    /// session releases them all, even those whose grants never reached this node.
+    /// session releases all those claims, even if their grants never reached this node.
     package mutating func sessionLost(_ table: TaskTable) {
         if isHandingOver { needsFinalSession = table.hasTaskThatWaits }
     }
@@ -141,7 +146,8 @@ package struct Lifecycle: Sendable {
         if case .leaving = phase { !hasHandedOver } else { false }
     }
 
-    /// Whether the node is leaving, has left or was evicted, so that the cluster loses its disk.
+    /// Whether the node is leaving, has left or was evicted, so that the cluster can no longer rely
+    /// on this node's disk.
     package var isDeparting: Bool {
         if case .leaving = phase { true } else { hasHandedOver || phase == .evicted }
     }
@@ -151,7 +157,8 @@ package struct Lifecycle: Sendable {
         for request: RequestID, hasSession: Bool, _ replica: TableReplica, _ membership: Membership
     ) throws(Refusal) -> [Action] {
         if case .leaving = phase { throw Refusal(.conflict, "this node is already leaving") }
-        // Refuse to leave right away, so that no container is stopped in vain.
+        // If leaving would lose tasks or results, refuse now, before any container is stopped in
+        // vain.
         if !replica.hasPeers, !membership.isLastMember {
             let count = replica.table.openTasks.count
             guard count == 0 else { throw Lifecycle.onlyCopies(count) }
@@ -166,7 +173,8 @@ package struct Lifecycle: Sendable {
         return drain.interruptHandover() + [.endAllContainers(because: .handedBack)]
     }
 
-    /// Once claims and trees are handed over, checks that peers have all unfinished tasks.
+    /// Starts checking that peers store all unfinished tasks, once this leaving node has handed
+    /// over its claims and trees.
     package func startHandover(
         _ replica: TableReplica, _ trees: TreeService, _ membership: Membership, at now: Instant
     ) -> [Action] {
@@ -189,7 +197,8 @@ package struct Lifecycle: Sendable {
         return [.notice(.warning, text)] + actions
     }
 
-    /// Asks to leave the lock's voters once peers have all of this node's unfinished tasks.
+    /// Requests this node's removal from the lock's voters, once peers store all of its unfinished
+    /// tasks.
     package mutating func finishHandover(
         _ replica: TableReplica, _ membership: Membership, at now: Instant
     ) -> [Action] {
@@ -221,7 +230,8 @@ package struct Lifecycle: Sendable {
             let refusal = hasOnlyCopies ? Lifecycle.onlyCopies(count) : Lifecycle.noQuorum
             return [.abortLeave, .refuse(request, refusal)]
         case .voteTransfer(let request):
-            // No node took over the vote: the candidates are unreachable, or lost the lock's log.
+            // No node replaced this one as a voter: the candidates are unreachable, or have lost
+            // the lock's log.
             guard phase == .leaving(request), hasHandedOver, !lock.hasLeftVoters else { return [] }
             hasHandedOver = false
             return [.lock(.stay), .abortLeave, .refuse(request, Lifecycle.noSuccessor)]
@@ -299,9 +309,10 @@ package struct Lifecycle: Sendable {
         halt(because: Refusal.keySuperseded.message)
     }
 
-    /// Stops the node, because writing its membership rows failed.
+    /// Stops the node, because it could not save its cluster membership.
     ///
-    /// Without them, later writes are useless. The next start is a clean one.
+    /// Anything that it wrote later would be useless without the membership. Stopping now lets the
+    /// daemon start cleanly next time.
     package mutating func membershipNotSaved(_ cause: String, for request: RequestID?) -> [Action] {
         phase = .halted
         let text =

@@ -8,7 +8,8 @@ package struct QuorumLoss: CustomStringConvertible {
     private let unreachable: [String]
     /// How many voters there are; 0 when this node does not know.
     private let total: Int
-    /// The names of the reachable nodes whose lost votes contribute to the quorum loss.
+    /// The names of the nodes that are reachable but can no longer vote, and so contribute to the
+    /// quorum loss.
     private var voteless: [String] = []
 
     /// Detects a quorum loss; `nil` while a majority is reachable, or no voter is known.
@@ -20,8 +21,10 @@ package struct QuorumLoss: CustomStringConvertible {
         unreachable = missing.map { membership.displayName(of: $0) }.sorted()
     }
 
-    /// Detects a quorum loss for diagnostics, including the cases after a restored backup: voters
-    /// that can no longer vote, or a node that can't learn who the voters are.
+    /// Detects a quorum loss for diagnostics.
+    ///
+    /// Besides unreachable voters, it detects two effects of restoring a backup: voters may have
+    /// lost the right to vote, and this node may be unable to learn who the voters are.
     package init?(diagnosing lock: borrowing LockNode, _ membership: borrowing Membership) {
         let plain = QuorumLoss(lock, membership)
         guard lock.session == nil else {

@@ -5,7 +5,8 @@ package import Messaging
 package import Model
 package import Table
 
-/// An operator's request to force a new quorum after a majority of the voters is lost for good.
+/// Carries out an operator's request to force a new quorum, after a majority of the voters is lost
+/// for good.
 package struct RecoverOperation: Sendable {
     private var request: RequestID?
 
@@ -28,7 +29,8 @@ package struct RecoverOperation: Sendable {
         return [.lock(.recover(LockRecovery(from: table, ringChanges: membership.ringChanges)))]
     }
 
-    /// Logs a new generation, begun by any node, and answers a waiting client.
+    /// Logs that some node has recovered the lock as a new generation, and answers the client, if
+    /// one is waiting.
     mutating func succeeded(_ generation: UInt32) -> [Action] {
         let text = "the lock was recovered as generation \(generation); earlier ones are invalid"
         let reply: [Action] = request.take().map { [.reply($0, .accepted)] } ?? []

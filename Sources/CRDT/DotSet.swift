@@ -48,7 +48,8 @@ package struct DotSet: Lattice, Sendable {
     /// How many intervals are kept.
     package private(set) var intervalCount = 0
 
-    /// The sum of all intervals' hashes; equal sets have the same one in every process.
+    /// The sum of all intervals' hashes; it is the same for equal sets, even in different
+    /// processes.
     package var fingerprint: UInt64 { ranges.fingerprint }
 
     /// The empty set.
@@ -77,14 +78,15 @@ package struct DotSet: Lattice, Sendable {
         return index < known.count && known[index].lowerBound <= interval.lowerBound
     }
 
-    /// The union of `interval` with the set's intervals that it overlaps or touches.
+    /// `interval`, extended by every interval of `origin` in this set that overlaps or adjoins it.
     package func interval(
         joining interval: ClosedRange<UInt64>, of origin: UInt64
     ) -> ClosedRange<UInt64> {
         ranges[origin]?.merged(interval).interval ?? interval
     }
 
-    /// Whether `interval` overlaps or touches a stored one, so inserting adds no interval.
+    /// Whether `interval` overlaps or adjoins a stored interval, so that inserting it would not
+    /// increase the number of intervals.
     package func touches(_ interval: ClosedRange<UInt64>, of origin: UInt64) -> Bool {
         ranges[origin].map { !$0.merged(interval).replaced.isEmpty } ?? false
     }
@@ -194,7 +196,8 @@ private struct OriginIntervals: Fingerprinted, Hashable, Sendable {
         return true
     }
 
-    /// The union of `interval` with the intervals it overlaps or touches, and their indices.
+    /// Extends `interval` by the stored intervals that overlap or adjoin it, and also returns the
+    /// indices of those intervals.
     func merged(
         _ interval: ClosedRange<UInt64>
     ) -> (interval: ClosedRange<UInt64>, replaced: Range<Int>) {
@@ -258,10 +261,10 @@ extension DotSet {
         return page(from: lower, through: upper, intervalsMax: .max).set
     }
 
-    /// At most the first `intervalsMax` intervals between two dots.
+    /// The set's intervals from `lower` through `upper`, truncated to the first `intervalsMax`.
     ///
-    /// - Returns: The page, and the last dot that it covers: `upper` unless it was truncated. The
-    ///   page says nothing about later dots.
+    /// - Returns: Those intervals as a page, and the last dot that the page covers, which is
+    ///   `upper` unless the page was truncated. The page says nothing about later dots.
     package func page(
         from lower: Dot, through upper: Dot, intervalsMax: Int
     ) -> (set: DotSet, through: Dot) {

@@ -38,7 +38,8 @@ public protocol KeyedLattice: Lattice {
 
 /// A sorted map that joins values with equal keys, and keeps only the `capacity` largest keys.
 ///
-/// Dropping the smallest keys commutes with joining, since a dropped key could not come back.
+/// Dropping the smallest keys commutes with joining, since no later join can put a dropped key
+/// among the largest again.
 public struct TopMap<let capacity: Int, Value: KeyedLattice>: Lattice {
     /// The values, in rising order of their keys.
     @inlinable public var values: [Value] { kept }
@@ -57,7 +58,9 @@ public struct TopMap<let capacity: Int, Value: KeyedLattice>: Lattice {
         return index < kept.count && kept[index].key == key ? kept[index] : nil
     }
 
-    /// Joins a value into its key's entry; a full map ignores a key smaller than all it holds.
+    /// Merges `value` into the entry for its key.
+    ///
+    /// If the map is full, a key smaller than all existing keys is ignored.
     @inlinable
     @discardableResult
     public mutating func join(_ value: Value) -> Bool {
@@ -74,13 +77,15 @@ public struct TopMap<let capacity: Int, Value: KeyedLattice>: Lattice {
         return true
     }
 
-    /// The index of the value with the largest key that `isWanted` accepts.
+    /// The index of the last value, in key order, for which `isWanted` is true.
     @inlinable
     public func lastIndex(where isWanted: (Value) -> Bool) -> Int? {
         kept.lastIndex(where: isWanted)
     }
 
-    /// Mutates a value in place; like a join, `body` may only grow it, and must keep its key.
+    /// Mutates a value in place.
+    ///
+    /// `body` may only move the value up the lattice, as a join does, and must not change its key.
     @inlinable
     public mutating func grow<Result>(at index: Int, _ body: (inout Value) -> Result) -> Result {
         body(&kept[index])

@@ -5,7 +5,8 @@ extension RangedMap {
     /// Colliding keys evict each other and fall back to a search, so hostile keys cost no more than
     /// having no cache. Takes at most twelve bytes per key, at the map's peak size.
     public struct Guesses: Sendable {
-        /// Cached key positions, each a chunk index and offset in one word; indexed by key hash.
+        /// A cache of where keys are stored, indexed by key hash; each element packs a chunk index
+        /// and an offset.
         @usableFromInline var places: [UInt32] = []
 
         /// Makes an empty position cache.

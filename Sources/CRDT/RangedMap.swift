@@ -1,9 +1,10 @@
 /// A sorted map with fingerprints of key ranges, for range-based reconciliation and interval
 /// lookups.
 ///
-/// Stored in sorted chunks: ascending keys, such as time-ordered IDs, are appended and fill their
-/// chunks. A lookup takes two binary searches. Public, so that it is specialized for its key and
-/// value types where it is used (`Docs/Internals/Decisions/0014`).
+/// Entries are stored in sorted chunks, so a lookup takes two binary searches. Keys that arrive in
+/// ascending order, such as time-ordered IDs, are appended and fill each chunk completely. The type
+/// is public so that other modules can specialize it for their key and value types
+/// (`Docs/Internals/Decisions/0014`).
 public struct RangedMap<Key: Comparable & Sendable, Value: Fingerprinted & Sendable>: Sendable {
     /// A run of consecutive entries, sorted by key.
     @usableFromInline
@@ -158,7 +159,8 @@ public struct RangedMap<Key: Comparable & Sendable, Value: Fingerprinted & Senda
                 chunk += 1
                 offset = 0
             } else {
-                // Split near the end for nearly ascending keys, so that chunks stay almost full.
+                // If keys arrive in nearly ascending order, split the storage chunk near its end,
+                // so that chunks stay almost full.
                 let isLate = chunk == chunks.count - 1 && offset > chunkCountMax * 7 / 8
                 divide(chunk, at: isLate ? chunkCountMax * 7 / 8 : chunkCountMax / 2)
                 if offset > chunks[chunk].keys.count {

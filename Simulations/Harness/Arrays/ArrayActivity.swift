@@ -28,7 +28,7 @@ package enum ArrayActivity: String, Sendable, CaseIterable {
     case chunkStopped
     /// An array ran as many chunks at once as its `parallelMax` allows.
     case parallelLimitReached
-    /// The log of a chunk was read through a node that had collected its row.
+    /// A chunk's log was read through a node that had already collected the chunk's row.
     case collectedChunkRead
     /// A task or chunk has started after the success of a parent.
     case startedAfterSuccess

@@ -4,13 +4,15 @@ import Model
 import NodeInspection
 import ProtocolInspection
 
-/// Tracks the lock's closes, which tasks are chunks, and the replies that clients expect.
+/// Tracks the outcomes that the lock has committed, which tasks are chunks, and the replies that
+/// clients expect.
 struct ArrayChecker {
     /// The last entry of the lock's log that has been read.
     var lastRead = FencingToken(generation: 0, index: 0)
     /// Submissions that must be refused, because their node did not know a parent.
     var withUnknownParent: Set<RequestID> = []
-    /// For each bulk cancel, the matching tasks that were open on its node when it arrived.
+    /// For each bulk cancel request, the matching tasks that the receiving node saw as unfinished
+    /// when the request arrived.
     var bulkTargets: [RequestID: [TaskID]] = [:]
     /// Chunks whose rows may stay, because a node might still have an attempt's kept folder.
     var withFolderRows: Set<TaskID> = []
@@ -55,7 +57,8 @@ struct ArrayChecker {
         started[array, default: []].insert(task).inserted
     }
 
-    /// Records that a node dropped a task from its table; returns whether none had before.
+    /// Records that a node dropped a task from its table; returns whether it is the first node to
+    /// do so.
     mutating func isFirstDrop(of task: TaskID) -> Bool { dropped.insert(task).inserted }
 
     /// Whether some node has dropped a task from its table, even if not yet on disk.

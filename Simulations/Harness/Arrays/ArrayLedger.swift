@@ -1,7 +1,8 @@
 package import Cluster
 package import Model
 
-/// The lock's committed closes for one array's chunks, and the state derived from them.
+/// The outcomes that the lock has committed for one array's chunks, and the array's state as
+/// derived from them.
 package struct ArrayLedger: Sendable {
     /// The array's spec.
     package let spec: ArraySpec
@@ -27,9 +28,10 @@ package struct ArrayLedger: Sendable {
 
     // MARK: Queries
 
-    /// A copy of the ledger without the array member cancels that came too late for the outcome.
+    /// A copy of the ledger that omits the array members that were canceled too late to affect the
+    /// array's outcome.
     ///
-    /// All other chunks stay, so the checks still notice if the array's outcome ignores one.
+    /// All other chunks are kept, so the checks still notice if that outcome ignores a chunk.
     package func settled(by cancels: FinalCancels?) -> ArrayLedger {
         guard let cancels else { return self }
         var ledger = ArrayLedger(spec)
@@ -60,7 +62,7 @@ package struct ArrayLedger: Sendable {
     /// How many array members have failed or were lost.
     package var failureCount: Int { (endedCounts[.failed] ?? 0) + (endedCounts[.lost] ?? 0) }
 
-    /// The total size of the failed chunks, including their members that succeeded.
+    /// How many array members the failed chunks contain, including members that succeeded.
     package var failedChunkMemberCount: Int {
         finished.reduce(0) { $0 + (closes[$1]?.kind == .failed ? size(ofChunk: $1) : 0) }
     }
@@ -84,7 +86,8 @@ package struct ArrayLedger: Sendable {
             })
     }
 
-    /// The outcomes of the chunks with a successful member, whose files count as outputs; in order.
+    /// The outcomes, in chunk order, of the chunks in which a member succeeded; those chunks' files
+    /// are the array's outputs.
     var closesWithCompleteMembers: [TaskOutcome] {
         finishedChunks.filter { states(ofChunk: $0).contains(.complete) }.compactMap { closes[$0] }
     }
@@ -124,9 +127,9 @@ package struct ArrayLedger: Sendable {
 }
 
 extension TaskOutcome {
-    /// The attempt's outputs as recorded in its close, without the checkpoint.
+    /// The attempt's outputs as the lock recorded them when it closed the task.
     ///
-    /// Nodes show a task's checkpoint separately.
+    /// The checkpoint is omitted, since nodes show it separately.
     var storedOutputs: AttemptOutputs {
         var outputs = reason.outputs
         outputs.checkpoint = nil

@@ -1,8 +1,8 @@
 import Model
 
-/// Draws a run's arrays, dependency graphs and labels.
+/// Randomly generates a run's arrays, dependency graphs and labels.
 ///
-/// Its own random generator leaves the run's other draws unchanged.
+/// It has its own random generator, so it does not affect the run's other random choices.
 struct ArrayWorkload {
     enum Size {
         /// An array of up to a few dozen chunks.
@@ -25,7 +25,8 @@ struct ArrayWorkload {
     static let hugeCount = 1_000_000
     /// The labels by which tasks are canceled in bulk.
     static let labels = ["batch=a", "batch=b"]
-    /// The most successive batches of chunks that an ordinary array needs, so that it ends soon.
+    /// An ordinary array's `parallelMax` is raised until its chunks can run in this many waves, so
+    /// that the array ends soon.
     private static let roundsMax = 8
     /// About how many chunks the cluster has room for at once.
     private static let chunkRoom = 16
@@ -55,7 +56,8 @@ struct ArrayWorkload {
 
     // MARK: Graphs
 
-    /// Draws a dependency graph as each task's parent indices; parents come first.
+    /// Generates a random dependency graph: for each task, the indices of its parents, which always
+    /// precede it.
     mutating func graph() -> [[Int]] {
         let count = 2 + random.index(below: 4)
         return switch random.index(below: 4) {

@@ -4,7 +4,8 @@ import Model
 import NodeInspection
 import ProtocolInspection
 
-/// Checks that nodes' array status matches the lock's closes, and that stored state is bounded.
+/// Checks that each node's status of an array matches the outcomes in the lock, and that stored
+/// state is bounded.
 extension World {
     /// How long the rows and lock entries of ended chunks may stay once the cluster has settled.
     private static let partLifetime: Duration = .seconds(30)
@@ -44,7 +45,8 @@ extension World {
 
     // MARK: Views
 
-    /// Checks that a node's counts of array members add up, and do not exceed the lock's.
+    /// Checks that a node's counts of array members by state add up, and do not exceed the counts
+    /// derived from the lock.
     ///
     /// Until a failed chunk's result has arrived, the node counts all the chunk's members as
     /// failed.
@@ -108,10 +110,10 @@ extension World {
         }
     }
 
-    /// Notes a closed chunk whose work folder was never stored, and so may still be on a node.
+    /// Records a closed chunk that may have left a kept folder on a node.
     ///
-    /// Such a chunk's row may stay even after the files are stored, since only the row refers to
-    /// them.
+    /// The chunk's row may stay in the table even after that folder's files are stored, since
+    /// nothing else refers to those files.
     func noteFolderRow(of chunk: TaskID, on machine: Machine) {
         guard arrayChecker.close(of: chunk) != nil, mayKeepFolder(chunk, on: machine) else {
             return
@@ -137,7 +139,8 @@ extension World {
             }
     }
 
-    /// Describes state of an ended array that a node or the lock should have dropped, if any.
+    /// Describes any state of an ended array that a node or the lock still holds, but should have
+    /// dropped.
     private func leftover(of job: Job) -> String? {
         guard let ledger = arrayChecker.ledgers[job.id] else { return nil }
         let parts = arrayChecker.parts(of: job.id)

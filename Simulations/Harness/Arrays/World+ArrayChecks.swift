@@ -6,14 +6,16 @@ import ProtocolInspection
 
 @testable import Reports
 
-/// Invariants of arrays, checked at every step against containers and the lock's closes.
+/// Checks the invariants of arrays at every step, against the containers and the outcomes in the
+/// lock.
 extension World {
-    /// The client's `Job` for a task; for a chunk or rank, that of the task it belongs to.
+    /// The `Job` that submitted `task`, or that submitted its owner if `task` is a chunk or rank.
     func job(owning task: TaskID) -> Job? {
         job(of: arrayChecker.chunk(of: task)?.array ?? ranks.owners[task] ?? task)
     }
 
-    /// Identifies a task as a chunk, asking the machine's node if it is not yet known.
+    /// The `ChunkID` of `task`, or `nil` if it is no chunk; on a cache miss, asks the node on
+    /// `machine`.
     func chunk(_ task: TaskID, on machine: Machine) -> ChunkID? {
         guard arrays.share > 0, clients.number(of: task) == nil else { return nil }
         if let known = arrayChecker.chunk(of: task) { return known }
@@ -27,7 +29,8 @@ extension World {
     /// Whether the run needs to know what the lock has closed.
     var readsCloses: Bool { arrays.share > 0 || faults.has(.recover) || timed.zone != nil }
 
-    /// Reads newly applied closes from a node's lock, before the node can act on them.
+    /// Reads which tasks a node's replica of the lock has newly closed, before the node can act on
+    /// that.
     func readCloses(from machine: Machine) {
         guard readsCloses, let node = machine.node else { return }
         let last = arrayChecker.lastRead
@@ -59,9 +62,10 @@ extension World {
         }
     }
 
-    /// Checks a chunk's close, including that the chunk is within the `parallelMax` window.
+    /// Checks a chunk that the lock has closed: its outcome must be justified, and it must be
+    /// within the array's `parallelMax` window.
     ///
-    /// If chunks beyond the window were closed, stopping an array could cost one close per chunk.
+    /// Without the window rule, stopping an array could cost a lock operation for every chunk.
     private func checkClose(_ close: CommittedClose, of chunk: ChunkID, _ job: Job) {
         guard let ledger = arrayChecker.ledgers[job.id] else { return }
         let outcome = close.outcome
@@ -90,7 +94,8 @@ extension World {
         }
     }
 
-    /// Checks that an array's outcome matches its chunks', and that no chunk can still run.
+    /// Checks that an array's outcome matches the outcomes of its chunks, and that no chunk can
+    /// still run.
     private func checkClose(_ outcome: TaskOutcome, ofArray job: Job, _ ledger: ArrayLedger) {
         checker.closed(job.id, as: outcome.kind.shownState)
         historyChecker.ended(job.id, at: now)
@@ -137,7 +142,8 @@ extension World {
         }
     }
 
-    /// Checks that a chunk starts only within the `parallelMax` window of an open array.
+    /// Checks that a chunk starts only while its array is unfinished, and within the array's
+    /// `parallelMax` window.
     func checkChunkStart(_ id: ContainerID, on machine: Machine) {
         guard let chunk = arrayChecker.chunk(of: id.task),
             let ledger = arrayChecker.ledgers[chunk.array]

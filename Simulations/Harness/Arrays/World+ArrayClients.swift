@@ -94,7 +94,8 @@ extension World {
         spec.dependencies.contains { machine.node?.task($0.parent) == nil }
     }
 
-    /// Notes a new dependent that arrives at a node which lacks one of its parents.
+    /// Records that a new dependent task was submitted to a node that does not know one of the
+    /// task's parents.
     func noteDependent(
         _ request: RequestID, _ spec: TaskSpec, as task: TaskID?, at machine: Machine
     ) {
@@ -114,7 +115,8 @@ extension World {
 
     func cancel(label: String) {
         guard let machine = anyMember() else { return }
-        // Cancel the last label for only one submitter, to test that others' tasks survive.
+        // For the last label, cancel only one submitter's tasks, to test that other submitters'
+        // tasks survive.
         let first = clients.jobs.first { $0.spec.labels == [label] }
         let submitter = label == ArrayWorkload.labels.last ? first?.spec.submitter : nil
         ask(
@@ -122,7 +124,8 @@ extension World {
             for: .bulkCancel)
     }
 
-    /// Records a bulk cancel's arrival, and marks the matching submitted tasks as asked to cancel.
+    /// Records that a bulk cancel reached a node, and that cancellation is now requested for each
+    /// submitted task that matches `filter`.
     func noteBulkCancel(
         _ request: RequestID, _ filter: TaskFilter, of submitter: String?, at machine: Machine
     ) {

@@ -24,7 +24,8 @@ extension World {
         }
     }
 
-    /// Checks that a container gets exactly the outputs listed in its parents' closes.
+    /// Checks that a container imports exactly the outputs that the lock recorded for its task's
+    /// parents.
     func checkImports(of spec: TaskSpec, _ id: ContainerID, on machine: Machine) {
         guard arrays.share > 0, let job = job(owning: id.task) else { return }
         let expected = imports(of: job)
@@ -78,8 +79,8 @@ extension World {
 
     // MARK: Ends
 
-    /// Whether the outcome's reason cites a parent that really failed its condition or was
-    /// collected.
+    /// Whether a job's outcome correctly blames a parent: the parent that it cites did not meet the
+    /// dependency's condition, or was collected.
     func isEndedByParents(_ job: Job, _ outcome: TaskOutcome) -> Bool {
         let named = job.spec.dependencies.filter { outcome.reason.message.contains("\($0.parent)") }
         switch outcome.kind {
@@ -91,7 +92,8 @@ extension World {
         return true
     }
 
-    /// A parent whose own or ancestors' outcome means that the job's dependency can never be met.
+    /// A parent that can never meet the job's dependency, because of how that parent or one of its
+    /// ancestors ended.
     func unmetParent(of job: Job) -> TaskID? { job.spec.dependencies.first(where: isUnmet)?.parent }
 
     /// Whether some node has collected one of the job's parents.
@@ -120,7 +122,7 @@ extension World {
 
     // MARK: Collection
 
-    /// The dependents of a task that are in a node's table and have no committed close.
+    /// The dependents of `parent` in a node's table that the lock has not yet closed.
     func openDependents(of parent: TaskID, on machine: Machine) -> [Job] {
         clients.jobs.filter { job in
             job.spec.dependencies.contains { $0.parent == parent }
@@ -128,7 +130,8 @@ extension World {
         }
     }
 
-    /// Checks that the first node to collect a task has no open dependent of it in its table.
+    /// Checks that the first node to collect a task knows of no unfinished task that depends on
+    /// that task.
     func checkDependents(ofDropped task: TaskID, by machine: Machine) {
         guard arrays.share > 0, arrayChecker.close(of: task) != nil,
             arrayChecker.isFirstDrop(of: task)

@@ -1,13 +1,15 @@
 import Cluster
 import Model
 
-/// Counted events of the task options for Slurm, such as dependencies between array members.
+/// Events that a run counts to show that it exercised the task options for Slurm, such as
+/// dependencies between array members.
 package enum MemberActivity: CaseIterable, Sendable {
     /// A dependent started while its parent had started and not ended.
     case startedBesideParent
     /// An array member started after the parent array's member with the same index succeeded.
     case startedAfterMember
-    /// An array member was closed because the parent array's member with its index did not succeed.
+    /// An array member was closed because the member with the same index in the parent array did
+    /// not succeed.
     case closedAfterMember
     /// A client canceled a single waiting array member.
     case canceledAlone
@@ -15,9 +17,10 @@ package enum MemberActivity: CaseIterable, Sendable {
     case avoidedNode
 }
 
-/// Adds `start` and `member` dependencies, node exclusions, and cancels of single array members.
+/// Adds `start` and `member` dependencies and node exclusions to tasks, and cancels single array
+/// members.
 ///
-/// Its own random generator leaves the run's other draws unchanged.
+/// It has its own random generator, so it does not affect the run's other random choices.
 struct MemberWorkload {
     var random: SeededGenerator
     let isOn: Bool
@@ -67,7 +70,8 @@ extension World {
         ask(machine, .cancelMember(chunk), for: .meddle)
     }
 
-    /// Checks a start against the task's node exclusions and its `start` and `member` dependencies.
+    /// Checks that a starting container obeys its task's node exclusions, and its `start` and
+    /// `member` dependencies.
     func checkProgress(before id: ContainerID, on machine: Machine) {
         guard members.isOn, let job = job(owning: id.task) else { return }
         members.started.insert(id.task)
@@ -95,7 +99,8 @@ extension World {
         }
     }
 
-    /// Whether `outcome` cancels an unstarted array member; also checks that this was justified.
+    /// Whether `outcome` cancels an array member that has not started; if so, also checks that the
+    /// cancel had a valid reason.
     func isMemberCancel(_ outcome: TaskOutcome, of chunk: ChunkID, _ job: Job) -> Bool {
         guard case .memberCanceled = outcome.reason.cause else {
             return !job.parents(.member).isEmpty && isEndedByParents(job, outcome)

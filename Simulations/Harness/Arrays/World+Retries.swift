@@ -1,12 +1,14 @@
 import Cluster
 import Model
 
-/// Simulated clients that retry arrays, and the check that retried arrays are kept.
+/// Simulates clients that retry arrays, and checks that an array is not collected before its
+/// retries.
 extension World {
     /// How often a client polls for the end of an array that it will retry, in nanoseconds.
     private static let retryPollTime: Int64 = 500_000_000
 
-    /// Schedules a poll for the end of an array with files, in order to retry it.
+    /// If the job is an array with files, schedules a poll that retries the array once it has
+    /// ended.
     func planRetry(of number: Int, after due: Int64) {
         let job = clients.jobs[number]
         guard scenario.hasRetries, scenario.features >= .release3, job.spec.array != nil,
@@ -44,12 +46,13 @@ extension World {
         plan(gather, at: due)
     }
 
-    /// The tasks that supply a parent's outputs: the arrays that it retries, then the parent.
+    /// The tasks whose outputs a dependent of `parent` imports: first any earlier arrays that
+    /// `parent` is a retry of, then `parent` itself.
     func sources(of parent: TaskID) -> [TaskID] {
         (job(of: parent)?.spec.retried.map(\.id) ?? []) + [parent]
     }
 
-    /// The retries of an array that a node has in its table.
+    /// The arrays in a node's table that are retries of `array`.
     func retries(of array: TaskID, on machine: Machine) -> [Job] {
         guard scenario.hasRetries else { return [] }
         return clients.jobs.filter { job in

@@ -20,7 +20,8 @@ struct CheckpointLedger {
         var finalAsked: Int64?
         /// Whether storing the final checkpoint failed, such as on a full disk.
         var wasFinalRefused = false
-        /// The possibly half-written checkpoint folder, and the daemon instance that set it aside.
+        /// A checkpoint folder that was set aside because it may be half-written, and the daemon
+        /// instance that set it aside.
         var setAside: (tree: FileTree, instance: UInt64)?
         /// The checkpoint merged from all ranks' final checkpoint folders.
         var finalRound: FileTree?
@@ -28,9 +29,11 @@ struct CheckpointLedger {
     }
 
     var attempts: [ContainerID: Attempt] = [:]
-    /// The container and folder content behind each rank's checkpoint part, by digest.
+    /// For the digest of each rank's part of a checkpoint, the container that it came from and the
+    /// folder's content.
     var parts: [BlobDigest: (id: ContainerID, content: VirtualFolder.Content)] = [:]
-    /// A round number for each distinct combination of rank folders merged into a checkpoint.
+    /// Numbers the checkpoint rounds; the key is the digests of the ranks' folders that were merged
+    /// into the round's checkpoint.
     var rounds: [[BlobDigest?]: Int] = [:]
     /// When each claim on a task with checkpoints was granted.
     var grants: [ContainerID: Int64] = [:]

@@ -1,13 +1,14 @@
 import Model
 
-/// Gives some tasks checkpoints, and interruptions that make them resume.
+/// Gives some tasks checkpoints, and interrupts them so that they must resume.
 ///
-/// Its own random generator leaves the run's other draws unchanged.
+/// It has its own random generator, so it does not affect the run's other random choices.
 struct CheckpointWorkload {
     private var taskShare = 0.0
     var random: SeededGenerator
     private(set) var isOn = false
-    /// A machine whose table updates are dropped for a while, so that claim releases overtake them.
+    /// A machine that receives no task table updates for a while, so that it may be granted a
+    /// released task before it learns of the task's checkpoint.
     private var deaf: (machine: Int, until: Int64)?
 
     init(seed: UInt64) {
@@ -20,7 +21,8 @@ struct CheckpointWorkload {
         taskShare = scenario.checkpointShare
     }
 
-    /// Enables checkpoints for some tasks; most outlast a few intervals, and some time out.
+    /// Enables checkpoints for some tasks; most of those run for several checkpoint intervals, and
+    /// some time out.
     mutating func equip(_ spec: inout TaskSpec) {
         guard isOn, random.happens(taskShare) else { return }
         spec.checkpoint = CheckpointSpec(folder: "ckpt", interval: .seconds(1))
@@ -45,8 +47,8 @@ struct CheckpointWorkload {
         deaf.map { $0.machine == machine && now < $0.until } ?? false
     }
 
-    /// Usually changes a dependency to accept any outcome and import the parent's files, if the
-    /// parent takes checkpoints.
+    /// If `parent` takes checkpoints, usually replaces `dependency` with one that accepts any
+    /// outcome and imports the parent's files.
     mutating func take(from parent: Job, by dependency: Dependency) -> Dependency {
         guard parent.spec.checkpoint != nil, parent.spec.array == nil, random.happens(0.7) else {
             return dependency

@@ -1,9 +1,9 @@
 import Model
 
-/// The checkpoint folder of one attempt.
+/// Simulates the checkpoint folder of one attempt.
 ///
-/// The program saves at a steady pace, and once more when it exits by itself. Each save takes a while, so
-/// a program that is killed may leave half of one.
+/// The program saves at a steady pace, and once more when it exits by itself. Each save takes a
+/// while, so a killed program may leave a half-written checkpoint.
 struct VirtualFolder {
     enum Content: Hashable {
         /// The checkpoint that was restored before the start, if any.

@@ -32,14 +32,14 @@ extension World {
         checker.fail("\(machine.name) created \(id) from a half-written checkpoint", at: now)
     }
 
-    /// Checks that an attempt's row records its starting checkpoint, and a warning if that is
-    /// stale.
+    /// Checks that an attempt's row records the checkpoint that the attempt resumed from, with a
+    /// warning if that checkpoint is stale.
     func checkResumption(of id: ContainerID, on machine: Machine) {
         guard let attempt = checkpointLedger.attempts[id], let status = machine.node?.task(id.task)
         else { return }
         let restored = attempt.folder.restored
         let row = status.attempts.last { $0.token == id.token }
-        // Skip a row that another node has marked as ended; that attempt stops when its lease
+        // Skip an attempt that another node has marked as ended; it stops when its node's lease
         // expires.
         guard row?.phase.isTerminal != true else { return }
         guard let start = row?.start, start.time == restored?.time else {
@@ -69,11 +69,11 @@ extension World {
         }
     }
 
-    /// Whether the node cannot know of this checkpoint, because it may come from a preempted
-    /// attempt.
+    /// Whether a node is excused for not knowing a checkpoint, because the checkpoint may be from a
+    /// preempted attempt.
     ///
-    /// The lock does not count preempted attempts, so a node cannot tell that their rows are
-    /// missing.
+    /// The lock does not count preempted attempts, so a node cannot tell that its table lacks their
+    /// rows.
     private func isBeyondKnowing(
         _ entry: CheckpointLedger.Entry, _ status: TaskStatus, on machine: Machine
     ) -> Bool {
@@ -96,7 +96,8 @@ extension World {
         }
     }
 
-    /// The checkpoints that a node would give a job from its parents.
+    /// The checkpoints that a job would import from parents that did not complete, according to the
+    /// node on `machine`.
     func parentCheckpoints(of job: Job, on machine: Machine) -> [BlobDigest] {
         guard checkpoints.isOn else { return [] }
         return job.spec.dependencies.filter { $0.upload != nil }
@@ -106,7 +107,7 @@ extension World {
 
     // MARK: Records
 
-    /// Checks what a node's table says of the checkpoints of its own attempts.
+    /// Checks the checkpoints that a node's table records for the attempts that ran on that node.
     func checkCheckpoints(of status: TaskStatus, on machine: Machine) {
         guard status.spec.checkpoint != nil else { return }
         if let newest = status.checkpoint { checkRecord(newest, of: status.id, on: machine) }
@@ -124,8 +125,8 @@ extension World {
         }
     }
 
-    /// Checks that a task's record lists a possibly half-written checkpoint until later ones
-    /// replace it.
+    /// Checks that a checkpoint that was set aside as possibly half-written stays in the task's
+    /// record, until newer set-aside checkpoints displace it.
     private func checkSetAside(
         of id: ContainerID, _ attempt: CheckpointLedger.Attempt, _ status: TaskStatus,
         on machine: Machine
@@ -168,7 +169,8 @@ extension World {
         checker.fail("\(machine.name) recorded a checkpoint of \(id) that has no copy", at: now)
     }
 
-    /// Checks that a node reports a planned stop only once the program's last save is in its table.
+    /// Checks that a node reports an attempt's planned stop only after the final checkpoint is in
+    /// the node's task table.
     private func checkFinal(
         of id: ContainerID, _ attempt: CheckpointLedger.Attempt, _ newest: Checkpoint?,
         on machine: Machine
@@ -204,7 +206,8 @@ extension World {
         return status.state.isTerminal ? .outputs : .checkpoint
     }
 
-    /// The trees of a job's checkpoints, including possibly half-written ones; none once collected.
+    /// The digests of a job's checkpoints, including those that may be half-written; empty once the
+    /// job is collected.
     func keptCheckpoints(of job: Job) -> [BlobDigest] {
         guard job.spec.checkpoint != nil, !checker.isCollected(job.id) else { return [] }
         guard let status = machines.first?.node?.task(job.id) else { return [] }

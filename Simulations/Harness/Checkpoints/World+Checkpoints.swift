@@ -3,7 +3,8 @@ import Model
 
 /// The simulated runner's checkpoints: tracks each attempt's folder, and stores it on request.
 extension World {
-    /// Tracks a container command, and checks the start of a container with checkpoints.
+    /// Updates a container's simulated checkpoint folder for a command, and checks the checkpoint
+    /// that the container starts from.
     func followFolder(_ command: ContainerCommand, on id: ContainerID, of machine: Machine) {
         guard checkpoints.isOn else { return }
         switch command {

@@ -17,7 +17,7 @@ package struct Checker: Sendable {
     private var exitCodes: [TaskID: Set<Int32>] = [:]
     /// Exit codes of programs stopped by their timeout.
     private var timedOutCodes: [TaskID: Set<Int32>] = [:]
-    /// The tasks with an attempt that was killed to free memory that another task reserved.
+    /// The tasks that had an attempt killed because it used memory reserved by another task.
     private var displaced: Set<TaskID> = []
     /// The attempts that were preempted, and so do not count towards `attemptsMax`.
     private var uncounted: Set<ContainerID> = []
@@ -50,7 +50,8 @@ package struct Checker: Sendable {
         holders[ContainerID(task: task, token: token)] = node
     }
 
-    /// Checks that a container's node was granted its token, and that its task was not collected.
+    /// Checks that the node creating a container was granted the container's fencing token, and
+    /// that the task has not been collected.
     package mutating func created(_ id: ContainerID, on node: String, at time: Int64) {
         if let others = collected[id.task], let other = others.min() {
             fail(
@@ -128,10 +129,12 @@ package struct Checker: Sendable {
 
     // MARK: Containers
 
-    /// Checks that no two attempts of a task run at the same time on any nodes.
+    /// Records an attempt's start, and checks that no other attempt of the task is running on any
+    /// node.
     ///
-    /// An attempt that is being killed (`isOver`) does not count. Also checks that tokens never go
-    /// back, that attempts stay within `attemptsMax`, and that none starts after a confirmed end.
+    /// An attempt that is being killed (`isOver`) does not count. Also checks that fencing tokens
+    /// never decrease, that the task has at most `attemptsMax` attempts, and that no attempt starts
+    /// after the task's outcome is confirmed.
     package mutating func started(
         _ id: ContainerID, on node: String, at time: Int64, isOver: Bool = false,
         attemptsMax: Int? = nil
@@ -183,7 +186,8 @@ package struct Checker: Sendable {
         completions[id.task, default: 0] += 1
     }
 
-    /// Records the exit code of a program or failed rank as one that the task's status may show.
+    /// Adds the exit code of a program or failed rank to the exit codes that the task's status may
+    /// show.
     package mutating func exited(_ task: TaskID, with exit: ExitStatus, because cause: EndCause?) {
         switch cause {
         case .displaced: displaced.insert(task)
@@ -204,7 +208,8 @@ package struct Checker: Sendable {
 
     // MARK: Ends
 
-    /// Records a task's outcome that no attempt produced; other checks verify its cause.
+    /// Records an outcome that a task got without any attempt producing it; other checks verify
+    /// that the outcome is justified.
     package mutating func closed(_ task: TaskID, as state: TaskState) { outcomes[task] = state }
 
     /// Checks that a confirmed outcome is justified, and is the same on every node at all times.

@@ -24,8 +24,8 @@ package struct HistoryChecker: Sendable {
 
     /// Decides whether a task may be collected at `time`; `nil` if it has not ended.
     ///
-    /// For the history cap, every other ended task counts as newer than this one, because nodes
-    /// order ends by wall clocks that may disagree.
+    /// When more tasks have ended than `cap` allows, any of them may count as the oldest, because
+    /// nodes compare end times from wall clocks that may disagree.
     package func judge(
         _ task: TaskID, retention: Duration, cap: (countMax: Int, keptAtLeast: Duration)?,
         at time: Int64

@@ -14,11 +14,12 @@ package struct OutputChecker: Sendable {
         var wasLate = false
         /// Whether the daemon died while storing the outputs, and retried after its restart.
         var wasInterrupted = false
-        /// The store's replies; a restarted daemon asks again, so there can be several.
+        /// The blob store's replies to the request to store the attempt's outputs; there can be
+        /// several, since a restarted daemon asks again.
         var answers: Set<AttemptOutputs> = []
     }
 
-    /// How long a node waits at least for its outputs to be stored, in nanoseconds.
+    /// The minimum time that a node waits for an attempt's outputs to be stored, in nanoseconds.
     private let storeWait: Int64
     private var attempts: [ContainerID: Attempt] = [:]
     /// For each task, its newest claim, and the attempt whose result that claim would commit.
@@ -32,10 +33,11 @@ package struct OutputChecker: Sendable {
 
     // MARK: Events
 
-    /// Records a grant; `latest` is the newest attempt at the task in the node's table.
+    /// Records a granted claim; `latest` is the token of the task's newest attempt in the holder's
+    /// table.
     ///
-    /// Only the newest claim can close a task. If it starts no attempt of its own, it closes the
-    /// task with the result of an earlier attempt.
+    /// Only the newest claim can close a task. If its holder starts no new attempt, the holder
+    /// closes the task with an earlier attempt's result.
     package mutating func granted(_ claim: ContainerID, latest: FencingToken?) {
         claims[claim.task] = (claim.token, latest)
     }
@@ -118,9 +120,10 @@ package struct OutputChecker: Sendable {
             || outputs.trees.isEmpty && (attempt.answers.isEmpty || attempt.wasLate)
     }
 
-    /// Checks outputs that a node took from an attempt's row instead of from the task's close.
+    /// Checks outputs that a node took from an attempt's row instead of from the outcome in the
+    /// lock.
     ///
-    /// The task must be canceled or lost, and one of its attempts must have stored them.
+    /// The task must be canceled or lost, and one of its attempts must have stored those outputs.
     private func problem(withOutputsFromRowIn status: TaskStatus) -> String? {
         guard status.state == .canceled || status.state == .lost || status.isCanceledMember else {
             return "its outputs are not those of its close"
@@ -179,7 +182,8 @@ package struct OutputChecker: Sendable {
 }
 
 extension AttemptOutputs {
-    /// These outputs if the lock committed them; empty if they come from an attempt's row.
+    /// The outputs as the lock committed them: `self`, or empty if `self` was copied from the
+    /// attempt's row in the task table.
     var committed: AttemptOutputs { isFromRow ? AttemptOutputs() : self }
 }
 

@@ -26,10 +26,12 @@ struct TreeChecker {
 
     var wasAnyNearlyFull: Bool { !nearlyFull.isEmpty }
 
-    /// Records that these machines are cut off for longer than an unreferenced tree is kept.
+    /// Records that these machines are cut off for so long that they may drop trees whose tasks
+    /// they have not yet learned of.
     mutating func stayAway(_ machines: Set<Int>) { longAbsent.formUnion(machines) }
 
-    /// Whether a machine may have learned too late of the tasks that refer to its trees.
+    /// Whether a machine was absent for so long that it may have dropped trees before it learned of
+    /// the tasks that need them.
     func wasAway(_ machine: Int) -> Bool { longAbsent.contains(machine) }
 
     mutating func noteCreation(of id: ContainerID) { created.insert(id) }

@@ -1,6 +1,7 @@
 import Model
 
-/// Users who put and remove data sets through any member during faults, and tasks that use one.
+/// Simulates users who upload and remove data sets through any node during faults, and tasks that
+/// mount a data set.
 ///
 /// It has its own random generator, so that runs without data sets are unaffected.
 struct DataWorkload {
@@ -14,7 +15,7 @@ struct DataWorkload {
     static let lastingName = "base"
     /// The name of the data set that is uploaded and removed again.
     static let passingName = "scratch"
-    /// The most data set versions that are uploaded during a run's faults.
+    /// The maximum number of data set versions uploaded in a run's safety phase.
     static let putCountMax = 8
     /// The size of a large data set: so slow to fetch that nodes without it delay their claims.
     static let largeSizeBytes: UInt64 = 600 << 20

@@ -9,7 +9,9 @@ extension World {
         if data.isOn { queue.insert(.client(.changeData), at: now) }
     }
 
-    /// Uploads or removes a data set; after the faults, only restores the one that tasks use.
+    /// Uploads or removes a data set at random.
+    ///
+    /// In the liveness phase it only uploads the data set that tasks mount, if no node knows it.
     func changeData() {
         let pause = data.random.duration(upTo: .seconds(4) * scenario.absenceScale)
         queue.insert(.client(.changeData), at: now + pause.nanoseconds)
@@ -38,8 +40,8 @@ extension World {
         data.acknowledged[put] = DiskIdentity(
             machine: machine.index, incarnation: machine.incarnation)
         guard isSafetyPhase, data.random.happens(0.7) else { return }
-        // Ask for a second copy. The early return above simulates an interrupted client, so that
-        // background repair must make the copy.
+        // Ask for a second copy of the data set. This is sometimes skipped to simulate an
+        // interrupted client, in which case background repair must make the copy.
         queue.insert(.client(.copyData(put.tree.digest, machine: machine.index)), at: now)
     }
 
@@ -100,7 +102,8 @@ extension World {
             .map { "the data sets of \(present[0].name) and \($0.name) differ" }
     }
 
-    /// Describes an acknowledged data set version that is forgotten, or a needed one with one copy.
+    /// Describes a data set version that was acknowledged but is missing from the catalog, or that
+    /// is needed but has only one copy.
     var missingData: String? {
         guard data.isOn, let rows = machines.first?.node?.ask({ $0.dataSets.rows }) else {
             return nil
@@ -140,7 +143,8 @@ extension World {
 
     /// The data set versions that a node must keep.
     ///
-    /// Replaced versions expire by the node's clock, so they are left out just after a clock jump.
+    /// Just after the node's clock has jumped, replaced versions are omitted, since their expiry
+    /// depends on that clock.
     private func keptData(on machine: Machine) -> [DataVersion] {
         let hasReadClock =
             now - (data.lastJumps[machine.index] ?? 0) > Duration.seconds(5).nanoseconds

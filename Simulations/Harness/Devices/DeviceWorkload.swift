@@ -35,7 +35,8 @@ struct DeviceWorkload {
         }
     }
 
-    /// Draws the licence count and the GPUs, in random order, that a starting daemon offers.
+    /// Gives a starting daemon a random number of licences, and a random selection of GPUs in
+    /// random order.
     mutating func equip(_ configuration: inout NodeConfiguration) {
         guard isOn else { return }
         let gpuCount = Self.requestMax + random.index(below: 3)
@@ -46,7 +47,9 @@ struct DeviceWorkload {
         ])
     }
 
-    /// Sometimes draws new GPUs for a running daemon; during faults it may briefly have none.
+    /// Occasionally picks a new set of GPUs for a running daemon; `nil` for no change.
+    ///
+    /// During faults, the set may briefly be empty.
     mutating func change(from old: [Device], duringFaults: Bool) -> [Device]? {
         guard isOn, old.isEmpty ? changes.happens(0.3) : duringFaults && changes.happens(0.1)
         else { return nil }

@@ -17,7 +17,8 @@ extension World {
         tell(machine, .devicesChanged(offer))
     }
 
-    /// Checks that a new container gets its own GPUs, and exceeds no named resource of its node.
+    /// Checks that a new container shares no GPU, and does not overcommit any of its node's named
+    /// resources.
     func checkDevices(of id: ContainerID, on machine: Machine) {
         guard let new = machine.runtime[id], !new.counts.isEmpty || !new.devices.isEmpty else {
             return

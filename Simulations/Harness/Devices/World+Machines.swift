@@ -17,8 +17,8 @@ struct MachineWorkload {
         /// When the daemon created each container of the `sweep` array, which fails on a bad
         /// machine.
         var members: [ContainerID: Int64] = [:]
-        /// Whether the daemon, at its last claim request, had to avoid the array that keeps failing
-        /// on its machine.
+        /// Whether, at its last claim request, the daemon was required to back off from an array
+        /// whose members keep failing on this machine.
         var hadToBackOff = false
     }
 
@@ -76,7 +76,10 @@ extension World {
         scenario.hasBadMachines && lab.random.happens(0.3) ? lab.random.fraction() : 0
     }
 
-    /// Draws a machine's busy GPUs and mount failure during faults, and notifies its daemon.
+    /// Randomly decides which of a machine's GPUs are busy and whether a mount fails, and notifies
+    /// its daemon.
+    ///
+    /// These faults occur only in the safety phase.
     func changeMachine(_ machine: Machine) {
         guard scenario.hasBadMachines, machine.node != nil, machine.frozenUntil <= now else {
             return
@@ -116,7 +119,8 @@ extension World {
         return .create(spec, devices: devices)
     }
 
-    /// Decides from a node's own table whether it must avoid the array that keeps failing on it.
+    /// Records whether a node must back off from the array whose members keep failing on it,
+    /// judging by that node's task table.
     func noteBackoff(of machine: Machine) {
         guard let sweep = lab.sweep, let node = machine.node,
             let first = lab[machine].members.values.min()

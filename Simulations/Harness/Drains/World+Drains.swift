@@ -37,8 +37,8 @@ extension World {
         for machine in machines where drain(on: machine) != nil && machine.node != nil {
             if machine.frozenUntil <= now { sendInventory(of: machine) }
             guard !isSafetyPhase else { continue }
-            // Prefer the node's own status to its disk, which may have been too full to record that
-            // the drain is complete.
+            // Read the drain's state from the running node if possible, since its disk may have
+            // been too full to record that the drain is complete.
             let own = machine.node?.nodes(at: .zero).first { $0.id == machine.key.id }
             let isDrained = (own?.drain ?? drain(on: machine))?.isComplete == true
             let command: DrainCommand = isDrained ? .resume : .start()
@@ -80,7 +80,7 @@ extension World {
         checker.fail("\(machine.name) claimed tasks although it is \(drain.stateName)", at: now)
     }
 
-    /// Checks that only a forced drain stops a task that is not allowed to run again.
+    /// Checks that a drain, unless forced, does not stop a task that cannot be restarted.
     func checkMove(of id: ContainerID, on machine: Machine) {
         counts.drainMoves += 1
         // Check each container only once, since a restarted daemon repeats the stop.
@@ -92,7 +92,8 @@ extension World {
         checker.fail("\(machine.name) was drained of \(id), which may not run again", at: now)
     }
 
-    /// Checks that only a forced drain stops a task whose checkpoint cannot be stored or copied.
+    /// Checks that a drain, unless forced, does not stop a task whose checkpoint could not be
+    /// stored or copied.
     private func checkSaved(_ id: ContainerID, on machine: Machine) {
         // Check only the first attempt, since later the task's checkpoint warning may be left over
         // from an earlier attempt.

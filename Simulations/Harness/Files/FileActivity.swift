@@ -42,7 +42,8 @@ package enum FileActivity: String, Sendable, CaseIterable {
     case softwareRun
     /// The driver reported to a node that its machine lacks a system file needed by a task.
     case systemFileMissed
-    /// A task's first claim went to a node that lacked its data, and that node's wait was checked.
+    /// A task's first claim was granted to a node that lacked the task's data, and the simulator
+    /// checked that the node had waited long enough.
     case dataAwaited
     /// A node acknowledged a version of a data set.
     case dataPut

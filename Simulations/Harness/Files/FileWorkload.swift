@@ -1,8 +1,8 @@
 import Model
 
-/// Draws the tasks' files and the nodes' blob budget.
+/// Randomly chooses the tasks' files and the nodes' blob budget.
 ///
-/// Its own random generator leaves the run's other draws unchanged.
+/// It has its own random generator, so it does not affect the run's other random choices.
 struct FileWorkload {
     var random: SeededGenerator
     /// The trees that were made so far.

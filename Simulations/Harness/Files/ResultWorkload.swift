@@ -1,9 +1,9 @@
 import Cluster
 import Model
 
-/// Draws a run's disk sizes, and tracks which results were fetched or removed.
+/// Randomly chooses a run's disk sizes, and tracks which results were fetched or removed.
 ///
-/// Its own random generator leaves the run's other draws unchanged.
+/// It has its own random generator, so it does not affect the run's other random choices.
 struct ResultWorkload {
     var random: SeededGenerator
     /// The capacity of each node's empty disk; `nil` if disk space is unlimited.
@@ -12,7 +12,8 @@ struct ResultWorkload {
     var released: Set<TaskID> = []
     /// The trees of which a copy was damaged.
     var damaged: Set<BlobDigest> = []
-    /// For each dropped result tree that its task shows as removed, whether the disk was full then.
+    /// The result trees whose removal is recorded in their task, each with whether the disk was
+    /// full when the tree was dropped.
     var told: [BlobDigest: Bool] = [:]
     /// The result trees that are shown as removed and whose last copy was dropped.
     var gone: [BlobDigest] = []

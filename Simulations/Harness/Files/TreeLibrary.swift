@@ -17,10 +17,10 @@ enum TreeSource: Hashable {
     case log(ContainerID)
     /// The files of a running attempt.
     case snapshot(ContainerID, SnapshotID)
-    /// The checkpoint folder after an attempt's save, or in the middle of it.
+    /// An attempt's checkpoint folder, either after a save (`isWhole`) or in the middle of one.
     ///
-    /// For a task with ranks, the tree is merged from all ranks' folders. It is whole if the ranks
-    /// all had those contents at the same moment.
+    /// For a task with ranks, the tree merges all ranks' folders, and is whole if they all show the
+    /// same moment.
     case checkpoint(ContainerID, save: Int, isWhole: Bool)
     /// One rank's folder in a checkpoint round.
     case part(ContainerID, save: Int, isWhole: Bool)

@@ -32,7 +32,8 @@ package struct VirtualBlobs: Sendable {
         return stored
     }
 
-    /// Removes a tree unless it has been stored again under a newer serial; returns whether it did.
+    /// Removes a tree, and returns whether it was removed; a tree that was stored again with a
+    /// newer serial number is kept.
     package mutating func drop(_ tree: StoredTree) -> Bool {
         guard trees[tree.digest]?.tree.serial == tree.serial else { return false }
         trees[tree.digest] = nil
@@ -40,7 +41,8 @@ package struct VirtualBlobs: Sendable {
         return true
     }
 
-    /// Adds received bytes to a fetch; returns the total, including earlier fetches.
+    /// Records that `bytes` more of `root` have arrived, and returns the total over all attempts to
+    /// fetch it.
     package mutating func receive(_ bytes: UInt64, of root: BlobRoot) -> UInt64 {
         partial[root, default: 0] += bytes
         return partial[root, default: 0]

@@ -11,7 +11,7 @@ enum BlobStep {
     case transfer(BlobTransfer)
     /// The runner deletes a log whose tree is stored.
     case expireLog(ContainerID)
-    /// The runner reports the folder of a container that it has removed.
+    /// The runner reports that a removed container's `/work` remains as a kept folder.
     case keepFolder(ContainerID)
 }
 
@@ -71,7 +71,8 @@ extension World {
         reportUsage(of: machine)
     }
 
-    /// Whether the blob store accepts an uploaded or fetched tree; outputs ignore this limit.
+    /// Whether the blob store has room for an uploaded or fetched tree; a task's outputs are stored
+    /// regardless.
     func hasRoom(for tree: FileTree, on machine: Machine) -> Bool {
         if machine.blobs.has(tree.digest) { return true }
         // As in the daemon, the store may exceed its budget while the core makes room.

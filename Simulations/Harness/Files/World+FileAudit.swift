@@ -7,7 +7,8 @@ extension World {
     /// Extra time that the audit allows for fetches and clock drift.
     private static let slack: Duration = .seconds(15)
 
-    /// Checks that needed trees get two copies, readable via any node, and others are dropped.
+    /// Checks that each needed tree gets two copies and can be read through any node, and that
+    /// unneeded trees are dropped.
     func auditFiles() {
         guard checker.violation == nil, scenario.features >= .files else { return }
         let repairTime = blobTiming.auditInterval + blobTiming.repairDelay + World.slack
@@ -30,7 +31,8 @@ extension World {
         }
     }
 
-    /// Runs the simulation until `problem` returns `nil`, or fails with it after `limit`.
+    /// Runs the simulation until `problem` returns `nil`; after `limit`, fails the run with the
+    /// text that `problem` returns.
     func demand(within limit: Duration, _ problem: () -> String?) {
         let end = now + limit.nanoseconds
         while checker.violation == nil, let left = problem() {

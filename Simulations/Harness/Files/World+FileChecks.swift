@@ -14,7 +14,8 @@ extension World {
 
     // MARK: Submissions
 
-    /// Records that a submission must be refused if its node knows a member too old for the task.
+    /// Records that a submission must be refused if the receiving node knows of a node whose
+    /// version is too old for the task.
     func noteSubmission(
         _ request: RequestID, of spec: TaskSpec, as task: TaskID?, at machine: Machine
     ) {
@@ -28,7 +29,8 @@ extension World {
         if let older { treeChecker.mustRefuse(request, because: older.name) }
     }
 
-    /// Checks that a task is refused while its node knows a member too old to support it.
+    /// Checks that a node refuses a task if it knows of a node whose version is too old for that
+    /// task.
     func checkFeatureGate(_ request: RequestID, _ reply: NodeReply, by machine: Machine) {
         guard let older = treeChecker.takeOlderMember(for: request) else { return }
         guard case .submitted(let task, _) = reply else { return count(.refusedForOlderMember) }
@@ -149,7 +151,8 @@ extension World {
 
     // MARK: Collection
 
-    /// Checks that a node drops still-needed trees only to free space, and in eviction order.
+    /// Checks that a node drops a tree that is still needed only when its disk is nearly full, and
+    /// in the prescribed order.
     func checkDrop(of trees: [BlobDigest], by machine: Machine) {
         checkRemovals(among: trees, by: machine)
         for tree in trees {
@@ -172,10 +175,11 @@ extension World {
         }
     }
 
-    /// An ended task's input tree that the node should have evicted before any outputs, if any.
+    /// Finds inputs of ended tasks that the node still stores, and should have dropped before it
+    /// dropped any outputs.
     ///
-    /// Always `nil` in runs with faults: there a node may at any time promise a peer to keep a
-    /// tree, and then cannot evict it.
+    /// The result is always `nil` in runs with faults, where the node may have promised a peer to
+    /// keep any tree.
     private func spareInputs(on machine: Machine, except dropped: [BlobDigest]) -> BlobDigest? {
         guard faults.kinds.isEmpty else { return nil }
         let latest = now - 2 * blobTiming.evictionGrace.nanoseconds
@@ -186,7 +190,8 @@ extension World {
         }
     }
 
-    /// Records that a tree was dropped, and checks that it was not a needed last copy.
+    /// Records that a machine dropped a tree, and checks that this was not the last copy of a tree
+    /// that a task needs.
     func dropped(_ tree: BlobDigest, by machine: Machine) {
         treeChecker.removed(tree, at: now)
         guard !disks.contains(where: { $0.blobs.has(tree) }), machine !== duplicateNode,

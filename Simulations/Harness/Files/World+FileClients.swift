@@ -18,14 +18,15 @@ enum FileRequest: Equatable {
 extension World {
     /// Uploads a task's inputs and array entries to the node that it will be submitted to.
     ///
-    /// - Returns: Whether to submit now, instead of after the node's reply or at the next retry.
+    /// - Returns: `true` to submit the task now; `false` to wait for the node's reply or the next
+    ///   retry.
     func upload(for number: Int, to machine: Machine) -> Bool {
         let job = clients.jobs[number]
         guard let first = job.uploads.first, features(of: machine) >= .files else { return true }
         // Sometimes skip the upload. The node must then refuse the task, unless it has the tree.
         if isSafetyPhase, files.random.happens(0.05) {
-            // Still make the daemon load its blob store, as a real client's query for missing blobs
-            // would.
+            // Make the daemon load its blob store even without an upload. A real client triggers
+            // that load by asking which blobs are missing.
             sendInventory(of: machine)
             return true
         }
@@ -42,7 +43,8 @@ extension World {
         return false
     }
 
-    /// Whether a node may refuse a task, for a missing upload or a peer's old version.
+    /// Whether a node may refuse a task because an upload is missing or a peer's version is too
+    /// old.
     func mayRefuse(_ job: Job, by machine: Machine, asked: Int64) -> Bool {
         isBeyondOlderNodes(job.spec)
             || job.uploads.contains { machine.blobs.storedSince($0.digest) ?? .max >= asked }
@@ -133,7 +135,8 @@ extension World {
         checker.fail("\(machine.name) returned other files as a snapshot of \(task)", at: now)
     }
 
-    /// Checks that a log has only its attempt's lines, and all of them unless marked as a copy.
+    /// Checks that a returned log contains only lines of attempt `id`, and is complete unless it is
+    /// marked as another node's partial copy.
     private func checkLog(
         of id: ContainerID, _ reply: NodeReply, by machine: Machine, mustBeWhole: Bool
     ) {
@@ -150,8 +153,8 @@ extension World {
         guard mustBeWhole, !checker.isCollected(array ?? id.task), !treeChecker.wasAnyNearlyFull,
             let tree = outputChecker.outputs(of: id.task)?.log?.digest,
             machines.contains(where: { $0.blobs.has(tree) }),
-            // Some node must still know the task; if it was on only one disk, it is lost with that
-            // disk.
+            // Require the log only if some node still knows the task; a task stored on a single
+            // disk is lost with that disk.
             machines.contains(where: { $0.node?.ask { $0.spec(of: array ?? id.task) } != nil })
         else { return }
         checker.fail("\(machine.name) did not return the whole log of \(id): \(reply)", at: now)

@@ -2,8 +2,10 @@ import Cluster
 import Model
 import NodeInspection
 
-/// Checks that an attempt's files leave a healthy disk only when stored, discarded, expired or
-/// evicted for space, and that their task records the reason.
+/// Checks that an attempt's files are deleted from a healthy disk only for a valid reason, and that
+/// their task records the reason.
+///
+/// The files must have been stored or discarded, have expired, or have been removed to free space.
 extension World {
     // MARK: The runner
 

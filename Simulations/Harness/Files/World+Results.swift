@@ -1,8 +1,8 @@
 import Cluster
 import Model
 
-/// Checks that the last copy of an unfetched result is dropped only on expiry or as a last resort
-/// for space, and that its task records this.
+/// Checks that a node drops the last copy of an unfetched result only when the result expires or
+/// nothing else can free space, and that the task records the loss.
 extension World {
     // MARK: Disks and clients
 
@@ -130,7 +130,8 @@ extension World {
         return machine.node?.ask { chunk.flatMap($0.chunk) ?? $0.task(task) }
     }
 
-    /// The task or chunk whose unfetched result (outputs or last checkpoint) is this tree, if any.
+    /// The task or chunk for which `tree` is an unfetched result (outputs or last checkpoint), if
+    /// any.
     private func awaitedOwner(of tree: BlobDigest, on machine: Machine) -> (TaskID, Job)? {
         let task: TaskID
         switch files.library.source(of: tree) {

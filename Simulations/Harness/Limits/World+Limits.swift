@@ -45,7 +45,8 @@ extension World {
         if limits.isOn { queue.insert(.client(.changeLimits), at: now) }
     }
 
-    /// Changes a limit; after the faults, waits until all nodes agree, then unsets all limits.
+    /// Makes a random change to a limit; in the liveness phase, instead unsets all limits once the
+    /// nodes agree on them.
     func changeLimits() {
         let pause = limits.random.duration(upTo: .seconds(3) * scenario.absenceScale)
         queue.insert(.client(.changeLimits), at: now + pause.nanoseconds)
@@ -79,7 +80,8 @@ extension World {
 
     // MARK: Checks
 
-    /// Checks that a node's claim requests plus the usage in its table stay within the limits.
+    /// Checks that no submitter's limit is exceeded by the tasks that a node requests, added to the
+    /// usage that the node's table shows.
     func checkLimits(ofClaimsBy machine: Machine) {
         guard limits.isOn, let audit = machine.node?.limitAudit else { return }
         let held = audit.held
@@ -106,7 +108,8 @@ extension World {
         checker.fail("\(machine.name) has miscounted what is used of limits", at: now)
     }
 
-    /// Notes a new task whose submitter is at its limit of unfinished tasks, by the node's table.
+    /// Records that a submission must be refused if, in the node's table, its submitter has reached
+    /// the limit of unfinished tasks.
     func noteLimit(on id: RequestID, _ spec: TaskSpec, as task: TaskID?, at machine: Machine) {
         guard limits.isOn, !spec.isPreemptible, let node = machine.node, let task,
             node.ask({ $0.spec(of: task) }) == nil,

@@ -78,7 +78,8 @@ package struct Behaviour: Hashable, Sendable {
         }
     }
 
-    /// The members that did not succeed when a chunk with several members ends with this status.
+    /// The array members that count as failed if their chunk exits with status `end`; `nil` if the
+    /// chunk succeeds or has only one member.
     ///
     /// A killed chunk is assumed to have run the first half of its members.
     package func failedMembers(after end: ExitStatus) -> MemberBitmap? {
@@ -104,7 +105,7 @@ package struct RuntimeLatency: Sendable {
     package var start: (Duration, Duration) = (.milliseconds(2), .milliseconds(8))
     /// The latency range from SIGKILL to the end of a container's last process.
     package var kill: (Duration, Duration) = (.milliseconds(1), .milliseconds(20))
-    /// The share of container steps that are slow, and take up to `slowMax`.
+    /// The fraction of container operations that are slow; a slow operation takes up to `slowMax`.
     package var slowShare = 0.0
     /// How long a slow step takes at most; longer than a lease of the
     /// profile `local`.

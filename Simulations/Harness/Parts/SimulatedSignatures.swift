@@ -8,7 +8,7 @@ package final class SimulatedSignatures: SignatureScheme {
     /// Makes the scheme.
     package init() {}
 
-    /// The key pair of a seed; both halves are the same 32 bytes.
+    /// Derives a fake key pair from `seed`; the public and secret keys are the same 32 bytes.
     package func keyPair(seed: [UInt8]) -> (publicKey: PublicKey, secret: [UInt8]) {
         var generator = SeededGenerator(seed: Digest.of(seed, basis: 1))
         let bytes = generator.bytes(PublicKey.sizeBytes)

@@ -1,6 +1,7 @@
 package import Model
 
-/// The clocks of one machine: a monotonic one that starts anywhere and drifts, and a wall clock.
+/// A machine's two clocks: a wall clock, and a monotonic clock that has an arbitrary origin and
+/// drifts.
 package struct VirtualClock: Sendable {
     /// What the monotonic clock shows at virtual time zero, in nanoseconds.
     package var offset: Int64
@@ -11,7 +12,7 @@ package struct VirtualClock: Sendable {
 
     /// The highest rate of any monotonic clock, as a multiple of virtual time.
     static let rateMax = 1.01
-    /// The wall clock of a machine without skew at virtual time zero.
+    /// The wall-clock time at which a simulation starts, before a machine's skew is added.
     private static let epochMilliseconds: Int64 = 1_800_000_000_000
 
     /// Makes a machine's clocks.

@@ -46,11 +46,11 @@ package struct NetworkConditions: Sendable {
     package init() {}
 }
 
-/// The network between machines: delays, losses, cut and clogged links, streams and datagrams.
+/// The simulated network between machines, with delays, losses, and cut or clogged links.
 ///
-/// A link is an ordered pair of machines. Datagrams are lost, doubled and reordered. A stream's
-/// frames keep their order; they wait while the link is cut in either direction (acknowledgements
-/// must travel back), and are lost together when the connection is.
+/// A link is an ordered pair of machines. Datagrams may be lost, duplicated or reordered. A
+/// stream's frames keep their order, and wait while the link is cut in either direction, since
+/// acknowledgements must travel back. A broken connection loses all its frames in transit.
 package struct VirtualNetwork {
     /// The result of polling a link's stream.
     package enum StreamState {
@@ -58,7 +58,7 @@ package struct VirtualNetwork {
         case idle
         /// Poll again at this time.
         case waiting(until: Int64)
-        /// This frame arrives now; poll again at `next`, if there are more.
+        /// A packet arrives now; if more are in transit, `next` is the time to poll again.
         case arrived(Packet, next: Int64?)
         /// The connection timed out, and this many frames were lost.
         case lost(Int)
@@ -123,7 +123,8 @@ package struct VirtualNetwork {
 
     // MARK: Streams
 
-    /// Queues a frame on a stream; returns when to call `look`, unless that is already scheduled.
+    /// Queues a frame on a stream, and returns when to poll the stream with `look`; `nil` if a poll
+    /// is already scheduled.
     package mutating func send(_ packet: Packet, on link: Int, at now: Int64) -> Int64? {
         let stream = stream(link)
         let transmission = Int64(packet.bytes.count) * VirtualNetwork.nanosecondsPerByte

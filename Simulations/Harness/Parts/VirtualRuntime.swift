@@ -53,7 +53,8 @@ package struct VirtualRuntime: Sendable {
         package let devices: [Device]
         /// Why the node decided to end the container, if it did; survives a daemon crash.
         package fileprivate(set) var endCause: EndCause?
-        /// Whether the program exited before the stop request, leaving only other processes.
+        /// Whether the main program exited before the stop request, while other processes kept the
+        /// container running.
         package fileprivate(set) var hasExitedBeforeStop = false
         /// Whether the container's writable layer still exists.
         package fileprivate(set) var hasLayer = true
@@ -235,7 +236,8 @@ package struct VirtualRuntime: Sendable {
         ending(id, .vanished("its monitor died"))
     }
 
-    /// The step in which a running program exits with 1, as after losing another rank.
+    /// The step that makes a running program exit with code 1, as a rank does when it loses a peer
+    /// rank.
     package func failing(of id: ContainerID) -> Step? { ending(id, .exited(ExitStatus(code: 1))) }
 
     /// Marks a container's program as exited, while leftover processes keep the container running.
@@ -276,7 +278,8 @@ package struct VirtualRuntime: Sendable {
 
     // MARK: Pauses
 
-    /// Takes the `pause` or `resume` that a step delivers to the guard; `nil` if the step is stale.
+    /// Removes and returns the container's pending `pause` or `resume` command for the guard; `nil`
+    /// if `step` is stale.
     package mutating func takeControl(_ step: Step) -> ContainerCommand? {
         guard containers[step.id]?.generation == step.generation else { return nil }
         return containers[step.id]?.control.take()
@@ -305,7 +308,8 @@ package struct VirtualRuntime: Sendable {
 
     /// Simulates a guard's death: the kernel kills its containers within milliseconds.
     ///
-    /// With `sparesRunning`, only unstarted containers die, as when a guard freezes the others.
+    /// With `sparesRunning`, only unstarted containers die; this models the guard that freezes
+    /// running containers instead of killing them.
     ///
     /// - Returns: The steps to schedule.
     package mutating func guardDied(
@@ -336,7 +340,8 @@ package struct VirtualRuntime: Sendable {
             // A start in progress may still finish, but must not block the next daemon's commands.
             if containers[id]?.phase == .starting { containers[id]?.isBusy = false }
             guard containers[id]?.phase == .creating else { continue }
-            // Half of the containers being created are complete enough to be adopted.
+            // A container whose creation was interrupted has a 50% chance of being complete enough
+            // to adopt.
             if random.happens(0.5) {
                 containers[id]?.phase = .created
                 containers[id]?.isBusy = false

@@ -2,11 +2,11 @@ import Cluster
 import Lock
 import Model
 
-/// Models single jobs through outages and node crashes, under each partition policy.
+/// Models how outages and node crashes affect a single job, under each partition policy.
 ///
-/// Of the core it uses only the lease length and the patience rule, since running the real protocol
-/// for simulated days would take hours. A restarted job finds a free node at once. All times are in
-/// seconds.
+/// The model takes only the lease length and the patience rule from the core, since simulating days
+/// of the real protocol would take hours. A restarted job finds a free node at once. All times are
+/// in seconds.
 package struct OutageStudy: Sendable {
     /// What a cluster does when a node's lease ends.
     package enum Policy: Hashable, Sendable {
@@ -35,7 +35,8 @@ package struct OutageStudy: Sendable {
         package var lostPerThousand: Double
         /// The mean time from start to result, divided by the job's length.
         package var meanStretch: Double
-        /// The 99th percentile of a job's completion time divided by its length.
+        /// The 99th percentile of the stretch: a job's time from start to result, divided by its
+        /// uninterrupted run time.
         package var tailStretch: Double
     }
 

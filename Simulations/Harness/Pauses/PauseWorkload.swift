@@ -13,9 +13,9 @@ package enum PauseActivity: String, CaseIterable, Sendable {
     case dropped = "dropped attempts"
 }
 
-/// Gives some tasks the `pause` policy, and tracks their attempts.
+/// Gives some tasks `--on-partition pause`, and tracks their attempts.
 ///
-/// Its own random generator leaves the run's other draws unchanged.
+/// It has its own random generator, so it does not affect the run's other random choices.
 struct PauseWorkload {
     /// The share of tasks whose partition policy is changed from `rerun` to `pause`.
     private var share = 0.0
@@ -60,7 +60,8 @@ struct PauseWorkload {
     /// Whether to skip an incident, so that programs get time to start before the next outage.
     mutating func skipsIncident() -> Bool { nextOutage != nil && random.happens(0.8) }
 
-    /// If an outage is due, draws its end and its victims: one `busy` machine, or all machines.
+    /// If an outage is due, randomly picks its end time, and whether it hits one `busy` machine or
+    /// all machines.
     mutating func drawOutage(of busy: [Int], in scenario: Scenario, at now: Int64) -> (
         machines: [Int], end: Int64
     )? {

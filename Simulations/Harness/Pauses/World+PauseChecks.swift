@@ -33,7 +33,8 @@ extension World {
         }
     }
 
-    /// Checks that an attempt that the leader drops is not running, and has used up its patience.
+    /// Checks that the leader drops an attempt only if the attempt is not running and its patience
+    /// has expired.
     func checkDrop(of id: ContainerID, by leader: Machine) {
         guard pauses.dropped.insert(id).inserted else { return }
         for machine in disks where machine.runtime[id]?.phase == .running {
@@ -84,10 +85,10 @@ extension World {
         }
     }
 
-    /// How long the leader must at least wait before dropping an attempt; `nil` if unknown.
+    /// The minimum time that the leader must wait before it drops an attempt; `nil` if unknown.
     ///
-    /// It is computed from the leader's clock and table, where the attempt is already marked as
-    /// lost.
+    /// The time is computed from the leader's clock and task table. That table already marks the
+    /// attempt as lost.
     private func patience(with id: ContainerID, pausedFor length: Duration, on leader: Machine)
         -> Duration?
     {

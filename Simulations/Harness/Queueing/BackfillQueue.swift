@@ -4,18 +4,18 @@ import Model
 ///
 /// Tasks start in order. The first task that fits nowhere reserves the worker that will have room
 /// soonest, judging by the running tasks' timeouts. A later task may use that worker only if its
-/// own timeout ends by then, or if the reserved task does not need its room. The queue knows
-/// timeouts, never run times, and stops no task. A task with n ranks starts on, or reserves, n
-/// workers at once.
+/// timeout ends before the reservation starts, or if it leaves enough room for the reservation. The
+/// queue knows timeouts but not run times, and never preempts. A task with n ranks starts on, or
+/// reserves, n workers at once.
 ///
 /// Source: Lifka, "The ANL/IBM SP Scheduling System" (1995), as given by Mu'alem and Feitelson
-/// (IEEE TPDS 2001). Their jobs take any processors of one machine; here each rank must fit on one
-/// worker.
+/// (IEEE TPDS 2001). In those papers a job may use any processors of one large machine; here each
+/// rank must fit on one worker.
 package struct BackfillQueue: ReferenceScheduler {
     /// The options that select a variant of the backfill algorithm.
     package struct Rules: Hashable, Sendable {
-        /// Whether, within a priority, the smallest dominant share goes first instead of the oldest
-        /// task.
+        /// Whether tasks of equal priority are ordered by their user's dominant share, smallest
+        /// first, instead of by age.
         package var isByShare = false
         /// How many waiting tasks get a reservation, on separate workers; 1 in standard EASY.
         package var depth = 1
@@ -28,7 +28,8 @@ package struct BackfillQueue: ReferenceScheduler {
 
     /// Room that is promised to a waiting task.
     private struct Reservation {
-        /// When running tasks' timeouts free enough room; `nil` if one of them has no timeout.
+        /// The reservation's start time, when enough running tasks will have reached their
+        /// timeouts; `nil` if it depends on a task without a timeout.
         var start: Int64?
         /// The worker's capacity that the reserved task will leave unused.
         var spare: Resources
@@ -168,9 +169,9 @@ package struct BackfillQueue: ReferenceScheduler {
 
     /// The earliest reservation for `demand` on a worker; `nil` if the worker is too small.
     ///
-    /// Running tasks are assumed to end at their timeouts, and those without one to end last,
-    /// oldest first. So a new task that starts in spare room never delays the reservation. The room
-    /// of tasks that end by `time` also counts as spare.
+    /// Running tasks are assumed to end at their timeouts; tasks without a timeout end last, oldest
+    /// first. So a new task that uses only the reservation's `spare` resources never delays the
+    /// reservation. `spare` includes the resources of tasks that end by `time`.
     private func reservation(
         of demand: Resources, on worker: Int, spareAt time: Int64? = nil, _ system: QueueingSystem
     ) -> Reservation? {

@@ -1,10 +1,10 @@
 import Model
 
-/// A central queue that knows all free capacity.
+/// A central queue that knows every worker's free capacity.
 ///
-/// It gives the best average that is possible without knowing run times. A task goes to the fastest
-/// worker that has room, and among equals to the least loaded. Tasks start in `Order`, but a task
-/// that does not fit lets smaller ones pass.
+/// No scheduler does better on average without knowing run times. A task is assigned to the fastest
+/// worker that has room; ties go to the least loaded. Tasks start in the sequence that `Order`
+/// defines, but smaller tasks may overtake a task that does not fit.
 package struct CentralQueue: ReferenceScheduler {
     /// Which waiting task gets free capacity.
     package enum Order: Sendable {
@@ -17,7 +17,8 @@ package struct CentralQueue: ReferenceScheduler {
         case dominantShare
     }
 
-    /// The waiting tasks with equal demand, in arrival order; each entry is its task's job index.
+    /// A FIFO queue of waiting tasks that need the same resources; each task is stored as the index
+    /// of its job.
     private struct Line {
         var demand: Resources
         /// The user whose tasks are in this queue; `nil` if the order ignores users.
@@ -35,7 +36,8 @@ package struct CentralQueue: ReferenceScheduler {
     private struct Place: Comparable {
         var slowness: Double
         var load: Double
-        /// How many tasks the worker was given, so that equal workers take turns.
+        /// How many tasks the worker has been given; it breaks ties, so that equally good workers
+        /// take turns.
         var tasks: Double
 
         static func < (left: Place, right: Place) -> Bool {

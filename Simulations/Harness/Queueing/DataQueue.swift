@@ -1,10 +1,10 @@
 import Model
 
-/// A central queue that knows all free capacity, and where each data set is.
+/// A central queue that knows every worker's free capacity and data sets.
 ///
-/// A task goes to the least loaded worker that has room and its data, and after `wait` to any that
-/// has room. A worker that gets room takes the oldest task whose data it has, or else the oldest
-/// whose wait is over.
+/// A task is assigned to the least loaded worker that has both room and the task's data. After
+/// `wait`, room alone is enough. When room frees up on a worker, the worker starts the oldest task
+/// whose data is local, or else the oldest task whose wait is over.
 ///
 /// Source: Zaharia et al., "Delay Scheduling" (EuroSys 2010), algorithm 2, with a timed wait.
 package struct DataQueue: ReferenceScheduler {

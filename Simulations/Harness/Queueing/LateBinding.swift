@@ -1,7 +1,9 @@
-/// Batch sampling with late binding: each task puts reservations in `ratio` workers' queues, and a
-/// slot that reaches a reservation requests a task.
+/// Sparrow's batch sampling with late binding.
 ///
-/// Source: Ousterhout et al., "Sparrow" (SOSP 2013) §3.4. A slot is busy during its request.
+/// For each task, a reservation is queued on `ratio` workers. When a reservation reaches a free
+/// slot, the worker asks the scheduler for a task; the slot is busy during that request.
+///
+/// Source: Ousterhout et al., "Sparrow" (SOSP 2013) §3.4.
 package struct LateBinding: ReferenceScheduler {
     private let ratio: Int
     private var drawn: [Int] = []
@@ -24,7 +26,8 @@ package struct LateBinding: ReferenceScheduler {
         }
     }
 
-    /// Queues a reservation, or frees a slot whose job had no task left.
+    /// Handles a message at a worker: queues a job's reservation, or frees the slot held for a job
+    /// that has no more tasks.
     package mutating func received(
         _ message: QueueingSystem.Message, in system: QueueingSystem
     ) {

@@ -10,7 +10,7 @@ package struct QueueingSetting: Sendable {
     package var load: Double
     /// How long a task runs, in seconds.
     package var service = Distribution.exponential(mean: 1)
-    /// How many tasks a job has; it has ended when all of them have.
+    /// The number of tasks per job; a job ends when its last task ends.
     package var tasksPerJob = 1
     /// Whether all tasks of a job run equally long.
     package var isServiceShared = true
@@ -26,7 +26,7 @@ package struct QueueingSetting: Sendable {
     package var speeds: [Double] = [1]
     /// The delay in seconds between a worker taking a task and starting its program.
     package var startup = Distribution.constant(0)
-    /// Messages about jobs that arrived before this time, in nanoseconds, are not counted.
+    /// If a job arrived before this time, in nanoseconds, its messages are not counted.
     package var uncountedUntil: Int64 = 0
     /// The seed of all random choices.
     package var seed: UInt64
@@ -57,7 +57,7 @@ package struct PlannedJob: Sendable {
     package var user: Int
     /// The data set that a worker needs to run the job's tasks, if any.
     package var data: StudyRun.DataSet?
-    /// The time limit of the job's tasks, in nanoseconds; none exceeds it.
+    /// The time limit of each of the job's tasks, in nanoseconds; no task runs longer.
     package var timeout: Int64?
     /// How many workers each task occupies at once; only `BackfillQueue` supports more than one.
     package var nodeCount = 1
@@ -71,7 +71,8 @@ package struct PlannedJob: Sendable {
     }
 }
 
-/// A job whose last task has started; nothing is preempted, so its end is known.
+/// The result of a job, recorded when its last task starts; tasks are never preempted, so the end
+/// time is already known.
 package struct JobRecord: Sendable {
     /// The job's index in arrival order, from 0.
     package var number: Int

@@ -49,7 +49,8 @@ package final class QueueingSystem {
         var user = 0
         var lastEnd: Int64 = 0
         var unstarted = 0
-        /// How many tasks and messages refer to the job; its entry is reused at zero.
+        /// How many tasks and messages refer to the job; when this reaches zero, the job's slot in
+        /// `jobs` can be reused.
         var references = 0
     }
 
@@ -250,7 +251,8 @@ package final class QueueingSystem {
     /// How many tasks or reservations wait at a worker.
     package func waiting(at worker: Int) -> Int { workers[worker].waiting.count }
 
-    /// A worker's queue length, or minus its free slots if the queue is empty, as in Sparrow.
+    /// A worker's load as the Sparrow scheduler measures it: the queue length or, if the queue is
+    /// empty, the negated number of free slots.
     package func lineLength(of worker: Int) -> Int {
         let state = workers[worker]
         return state.waiting.isEmpty ? -Int(state.free.cpuMillis / 1_000) : state.waiting.count
@@ -275,7 +277,8 @@ package final class QueueingSystem {
         countStart(of: job)
     }
 
-    /// Starts a planned task on all `chosen` workers; its programs begin once all are ready.
+    /// Starts a planned task with one rank on each `chosen` worker; the ranks' programs begin
+    /// together, once every worker is ready.
     func start(_ job: Int, on chosen: [Int], lead: Int64, trail: Int64) {
         guard let planned = setting.plan?[jobs[job].number], chosen.count == planned.nodeCount
         else { preconditionFailure("a task needs one worker for each rank") }
@@ -364,8 +367,8 @@ package final class QueueingSystem {
         }
     }
 
-    /// Sends a message that takes `delays` network delays; its job's entry is kept until it
-    /// arrives.
+    /// Sends a message that arrives after `delays` times the network delay; the message's job is
+    /// retained until then.
     package func send(_ message: Message, delays: Int64 = 1) {
         if jobs[message.job].arrived >= setting.uncountedUntil { messageCount += 1 }
         jobs[message.job].references += 1
@@ -378,7 +381,8 @@ package final class QueueingSystem {
         queue.insert(.message(Message(kind: 0, job: job)), at: now + time)
     }
 
-    /// Adds a reference to a job, as for a reservation, so that its entry is not reused.
+    /// Increments a job's reference count, for example for a reservation, so that its slot in
+    /// `jobs` is not reused.
     package func retain(_ job: Int) { jobs[job].references += 1 }
 
     /// Undoes `retain`.

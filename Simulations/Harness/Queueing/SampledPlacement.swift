@@ -1,7 +1,7 @@
-/// Places each task on the worker with the shortest queue in a random sample.
+/// Places each task on the worker with the shortest queue among a random sample of workers.
 ///
-/// One choice per task is random placement, two are the supermarket model. With `isBatched` the
-/// samples of all tasks of a job are pooled, and the best workers of the pool are taken.
+/// A sample of one is random placement; a sample of two is the "supermarket model". With
+/// `isBatched`, all tasks of a job pool their samples, and get the best workers in the pool.
 ///
 /// Source: Mitzenmacher, "The Power of Two Choices in Randomized Load Balancing" (1996); Ousterhout
 /// et al., "Sparrow" (SOSP 2013) §3.
@@ -28,7 +28,8 @@ package struct SampledPlacement: ReferenceScheduler {
         self.isDistinct = isDistinct
     }
 
-    /// Probes workers for the job; with one choice or no network delay, places its tasks at once.
+    /// Probes workers for a new job, or places its tasks at once if `choices` is 1 or the network
+    /// has no delay.
     package mutating func arrived(_ job: Int, in system: QueueingSystem) {
         if system.setting.networkDelay == 0 || choices == 1 { return place(job, 1, in: system) }
         system.send(QueueingSystem.Message(kind: Kind.probe, job: job))

@@ -13,7 +13,8 @@ struct UserUsage: Sendable {
         capacity = ResourceTotal(capacities)
     }
 
-    /// Counts tasks that start, or with a negative count tasks that end.
+    /// Adds `count` tasks of size `demand` to a user's usage; a negative `count` removes tasks that
+    /// have ended.
     mutating func add(_ count: Int, of demand: Resources, to user: Int) {
         held[user].add(demand, times: Double(count))
     }
@@ -22,7 +23,7 @@ struct UserUsage: Sendable {
     func dominantShare(of user: Int) -> Double { held[user].shares(of: capacity).dominant }
 }
 
-/// Processor time and memory summed over many tasks or nodes, which may exceed what `Resources` holds.
+/// CPU and memory summed over many tasks or nodes; such sums could overflow `Resources`.
 struct ResourceTotal: Sendable {
     var cpu = 0.0
     var memory = 0.0

@@ -64,7 +64,8 @@ struct RankWorkload {
         isOn = scenario.features >= .release3 && random.happens(scenario.rankChance)
     }
 
-    /// Makes some tasks multi-node; many of these need most of a node.
+    /// Turns some tasks into multi-node tasks; in many of them, each rank needs most of a node's
+    /// resources.
     mutating func equip(_ job: inout Job, for scenario: Scenario) {
         let share = Self.countPerNode * Double(scenario.nodeCount) / Double(scenario.taskCount)
         guard isOn, job.spec.array == nil, random.happens(min(share, 0.6)) else { return }
@@ -82,9 +83,10 @@ struct RankWorkload {
         for number in 1..<count { owners[RankNames(task: job.id).id(of: number)] = job.id }
     }
 
-    /// How many of `count` machines are sure to be able to run a task.
+    /// How many of `count` machines can certainly run a task.
     ///
-    /// A task that needs a certain architecture cannot count on the one machine that may differ.
+    /// One machine may have a different CPU architecture, so it is excluded if the task needs a
+    /// specific architecture.
     static func nodeCount(for spec: TaskSpec, among count: Int) -> Int {
         spec.software?.architecture == nil ? count : max(count - 1, 1)
     }

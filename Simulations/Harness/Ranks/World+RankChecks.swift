@@ -5,8 +5,9 @@ import NodeInspection
 
 /// Checks the invariants of multi-node tasks against the container runtimes.
 ///
-/// `Checker` ensures that no rank has two live copies, as a rank keeps its ID across attempts.
-/// Progress of competing tasks is covered by the check that all tasks end after the faults.
+/// Two invariants are checked elsewhere. `Checker` finds a rank that runs twice at once, since a
+/// rank keeps its ID across attempts. The check that all tasks end after the faults finds tasks
+/// that block each other.
 extension World {
     /// Checks that a node requests rank 0 only if its table shows room for all ranks.
     func checkRoom(forRanksOf machine: Machine) {
@@ -69,7 +70,7 @@ extension World {
         checker.fail("\(machine.name) started \(id) before its roster was ready", at: now)
     }
 
-    /// Records a rank's exit; after a failure, an `mpi` program fails on all other nodes too.
+    /// Records a rank's exit; if a rank of an `mpi` program fails, makes the other ranks fail too.
     func rankEnded(_ id: ContainerID, exit: ExitStatus?, on machine: Machine) {
         guard let (attempt, rank) = ranks.containers[id] else { return }
         let cause = machine.runtime[id]?.endCause
@@ -89,8 +90,8 @@ extension World {
         }
     }
 
-    /// Checks that an attempt is complete or failed only once no rank runs, and only if none was
-    /// lost.
+    /// Checks that a multi-node attempt is marked complete or failed only after all its ranks have
+    /// stopped, and only if no rank was lost.
     func checkRanks(of task: TaskID, on machine: Machine) {
         guard ranks.isOn, job(of: task)?.spec.ranks != nil, let node = machine.node,
             let status = node.task(task), let row = status.attempts.last

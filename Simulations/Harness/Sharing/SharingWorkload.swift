@@ -23,7 +23,7 @@ struct SharingWorkload {
     struct Turn {
         let stopped: String?
         let winner: String?
-        /// The tasks that the preemptor's and the victim's submitters run after the preemption.
+        /// The tasks that run after the preemption, for both submitters involved in it.
         var tasks: Set<TaskID>
     }
 
@@ -32,7 +32,8 @@ struct SharingWorkload {
     var specs: [ContainerID: TaskSpec] = [:]
     /// For each machine, the task that it kept room for when it last asked for claims.
     var kept: [Int: TaskID] = [:]
-    /// For each granted claim, the task that its node kept room for when it asked.
+    /// For each granted claim, the task that the holder was keeping room for when it requested the
+    /// claim.
     var keptAtClaim: [ContainerID: TaskID] = [:]
     /// The last preemption in favour of a submitter with a smaller share, and its preemptor.
     var lastTurn: (task: TaskID, turn: Turn)?
@@ -71,7 +72,8 @@ struct SharingWorkload {
         }
     }
 
-    /// Shortens the waits for kept room and preemption to fit a run of seconds.
+    /// Shortens the scheduler's waits for kept room and preemption, since a simulation lasts only
+    /// seconds.
     func equip(_ configuration: inout NodeConfiguration) {
         guard isOn else { return }
         configuration.preemption.roomWait = .seconds(1)

@@ -2,7 +2,8 @@ import Cluster
 import Model
 import NodeInspection
 
-/// Checks that only preemptible tasks are stopped, no node is over capacity, and kept room is free.
+/// Checks that only preemptible tasks are preempted, that no node exceeds its capacity, and that
+/// tasks use kept room only if allowed.
 ///
 /// The checks use the submitted specs and the runtimes' containers, not the nodes' accounting.
 extension World {

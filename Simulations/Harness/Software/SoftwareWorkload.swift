@@ -22,7 +22,8 @@ struct SoftwareWorkload {
     private var foreigner: Int?
     /// The system files that each machine still lacks, by machine index.
     private var lacking: [Int: [String]] = [:]
-    /// The earliest valid grant time for each daemon that lacked a task's data on first seeing it.
+    /// The earliest time at which a daemon may be granted a task, if the daemon lacked the task's
+    /// data when it learned of the task.
     var earliestGrants: [Sight: Int64] = [:]
 
     /// A dictionary key that pairs a task with the daemon instance that saw it.
@@ -69,7 +70,8 @@ struct SoftwareWorkload {
         spec.files = spec.files ?? TaskFiles(inputs: nil)
     }
 
-    /// During faults, sometimes installs one of a machine's missing files; afterwards, all of them.
+    /// Installs system files that a machine lacks: occasionally one file if `duringFaults`,
+    /// otherwise all of them.
     mutating func install(on machine: Int, duringFaults: Bool) {
         guard isOn, !duringFaults || random.happens(0.1) else { return }
         lacking[machine] = duringFaults ? lacking[machine].map { $0.dropLast() } : nil

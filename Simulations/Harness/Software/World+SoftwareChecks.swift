@@ -2,7 +2,8 @@ import Cluster
 import Gossip
 import Model
 
-/// Checks that software runs only on suitable nodes, and that nodes without a task's data wait.
+/// Checks that uploaded software runs only on suitable nodes, and that a node that lacks a task's
+/// data delays its claim.
 extension World {
     /// Checks that a new container has its task's software, and that its machine can run it.
     func checkSoftware(of spec: TaskSpec, _ id: ContainerID, on machine: Machine) {
@@ -74,7 +75,8 @@ extension World {
                 + "a node without its data", at: now)
     }
 
-    /// Whether `machine` sees `member` as another live node that could run any software.
+    /// Whether `machine` sees `member` as a competitor for tasks with software: another live,
+    /// eligible node with the right CPU architecture.
     private func isRival(_ member: NodeStatus, of machine: Machine) -> Bool {
         member.id != machine.key.id && member.state == .alive && member.isEligible
             && machines.contains {

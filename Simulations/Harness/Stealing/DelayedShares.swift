@@ -1,10 +1,11 @@
 import Cluster
 import Model
 
-/// The submitters' shares as each node knows them.
+/// The submitters' resource shares as each node knows them.
 ///
-/// A node counts a claim or an end once the update has reached it. Nodes differ only in the last
-/// few milliseconds of updates, so all older updates are summed in one common value.
+/// A node accounts for a task's claim or end only once that update has reached the node. The nodes'
+/// views differ only by the last few milliseconds of updates, so all older updates are summed in
+/// one shared total.
 struct DelayedShares {
     /// A task was claimed, or has ended.
     struct Change {
@@ -17,7 +18,8 @@ struct DelayedShares {
         var origin: Int
         /// When the origin node pushed the change.
         var told: Int64
-        /// The index of the sample push in `NewsDelays` whose delays this change uses.
+        /// Selects which of the sampled pushes in `NewsDelays` supplies this change's delay to each
+        /// node.
         var pattern: Int
     }
 
@@ -39,7 +41,9 @@ struct DelayedShares {
         recent.append(change)
     }
 
-    /// The shares as the node at a ring position knows them; its own changes count at once.
+    /// The users' resource shares as seen by the node at ring position `place`.
+    ///
+    /// The node sees its own changes at once, and other nodes' changes after a delay.
     func view(from place: Int, at now: Int64) -> ClusterShares {
         var shares = settled
         for change in recent

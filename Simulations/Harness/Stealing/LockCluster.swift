@@ -103,7 +103,8 @@ struct LockCluster {
     /// The time of the next event.
     var nextTime: Int64? { queue.firstTime }
 
-    /// Handles the next event; returns its node and the replies that the node received.
+    /// Handles the next event, and returns the node that handled it, with the lock's replies to
+    /// that node.
     mutating func advance() -> (node: Int, answers: [Answer]) {
         guard let (time, event) = queue.popFirst() else { return (0, []) }
         now = time

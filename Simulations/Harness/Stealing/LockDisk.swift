@@ -49,7 +49,8 @@ struct LockDisk {
         random.nanoseconds(sync.least, sync.most)
     }
 
-    /// How long a disk without lock writes is still busy with table changes.
+    /// Samples how long a lock write must wait for a write of task table changes that is in
+    /// progress.
     ///
     /// If on average c changes arrive at random during one write, the disk writes e^c times in a row
     /// and then idles until the next change. So the share of time it is busy is c·e^c / (1 + c·e^c).

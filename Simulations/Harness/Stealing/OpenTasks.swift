@@ -33,9 +33,10 @@ struct OpenTasks {
 
     mutating func append(_ number: Int) { numbers.append(Int32(number)) }
 
-    /// Counts a claim, and returns whether it is time to `prune`.
+    /// Counts a claim, and returns whether it is time to `prune` the claimed tasks from the list.
     ///
-    /// Pruning n tasks every √n claims balances its cost against that of skipping claimed tasks.
+    /// A list of n tasks is pruned every √n claims, which balances the cost of pruning against the
+    /// cost of skipping claimed tasks in each scan.
     mutating func countClaim() -> Bool {
         claimsSincePruning += 1
         return claimsSincePruning >= OpenTasks.pruningClaimsMin

@@ -112,7 +112,8 @@ extension StealingCluster {
 
     // MARK: Ends
 
-    /// Handles a program's end: the node looks for another task, and closes this one.
+    /// Handles the end of a task's program: the node tries to steal another task, then asks the
+    /// lock to close the ended task.
     mutating func ended(_ number: Int) {
         guard let node = news[number].holder, let started = run.tasks[number].started else {
             return
@@ -127,8 +128,8 @@ extension StealingCluster {
         // Pass 0 for `reservedAfter`, a count of usage reports, since this model sends none.
         nodes[node].stealer.release(run.tasks[number].demand, reservedAfter: 0)
         steal(node)
-        // Request the close only after the next claim, as on a real node, which first has to store
-        // the task's log.
+        // Ask the lock to close this task only after requesting the next claim. A real node has the
+        // same order, since it must store the task's log before the close.
         lock.ask(
             .close(id(of: number), news[number].token, StealingCluster.success), by: node, at: now)
     }

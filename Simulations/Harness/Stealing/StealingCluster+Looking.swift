@@ -63,11 +63,10 @@ extension StealingCluster {
         return since + wait.nanoseconds
     }
 
-    /// The overdue tasks that are blocked on a node for lack of room, at most one per user.
+    /// The long-waiting tasks that a node lacks the free room to start, at most one per user.
     ///
-    /// A user's oldest task counts if none of that user's tasks fits in the node's free room. A
-    /// node with a blocked task claims other tasks early, waiting only as long as its steal rank
-    /// requires.
+    /// A user's oldest task is blocked if none of that user's tasks fits in the free room. A node
+    /// with a blocked task claims other tasks early, after only the wait for its stealing rank.
     private mutating func blocked(on node: Int) -> [Int] {
         guard mayGoEarly, let overdueAfter else { return [] }
         var blocked: [Int] = []
@@ -114,11 +113,11 @@ extension StealingCluster {
         queue.insert(.wake(Int32(node)), at: time)
     }
 
-    /// Like `Node.steal`, scans the tasks that the node could take, and requests those that are
-    /// due.
+    /// Scans the tasks that a node could run, and requests those whose stealing wait is over, as
+    /// `Node.steal` does.
     ///
-    /// Set `afterChange` if the node's load changed or it got a reply; its future checks of tasks
-    /// are then scheduled again.
+    /// Set `afterChange` if the node's load changed or the lock replied; this reschedules the
+    /// node's future checks of tasks.
     mutating func steal(_ node: Int, afterChange: Bool = true) {
         let offered = isEager ? [] : offerOpen(to: node, afterChange: afterChange)
         defer {
@@ -141,7 +140,8 @@ extension StealingCluster {
         if !chosen.isEmpty { acquire(chosen, for: node) }
     }
 
-    /// Offers the open tasks to a node's stealer if it would claim one now; returns those offered.
+    /// If a node would claim a task now, offers the open tasks to its stealer; returns the offered
+    /// tasks.
     private mutating func offerOpen(to node: Int, afterChange: Bool) -> [Int] {
         stalled.remove(Int32(node))
         guard nodes[node].mayAsk(for: leastDemand) else { return [] }
@@ -160,8 +160,9 @@ extension StealingCluster {
                 } else if position < Stealer.windowCount {
                     return offerWindows(of: lists + [blocked], to: node)
                 } else {
-                    // This task is due, but the stealer considers only a window of older tasks.
-                    // Scan again when the next submission reaches the node.
+                    // The node's wait for this task is over, but the task is not among the oldest
+                    // few, which are all that the stealer considers. Scan again when the next
+                    // submission reaches the node.
                     stalled.insert(Int32(node))
                 }
             }

@@ -2,20 +2,21 @@ import Cluster
 import Lock
 import Model
 
-/// A model cluster with production stealing, in which replication is only a delay.
+/// A simplified cluster that runs the production stealing code, and models table replication as a
+/// delay.
 ///
-/// It implements `Fidelity.stealing`. Each node has a `Stealer` and a lock. All share one task
-/// table, whose updates reach each node when the production push tree would deliver them.
-/// Membership is fixed, and nothing fails.
+/// It implements `Fidelity.stealing`. Each node has a `Stealer` and a lock. All nodes share one
+/// task table, but a node sees an update only when the production push tree would have delivered
+/// it. Membership is fixed, and nothing fails.
 ///
-/// Simulating a task costs no more for a thousand nodes than for fifty, because a node is checked
-/// only when it could first ask for the task, and checks stop once all nodes know of the claim.
+/// Simulating a task costs no more for a thousand nodes than for fifty: a node considers the task
+/// only once it could request the claim, and no node does after learning that the task is claimed.
 /// `isEager` instead delivers every update to every node, to show that the result is the same.
 struct StealingCluster {
     enum Event {
         /// The next task is submitted.
         case submission
-        /// The next nodes in a task's rank order are due to consider it.
+        /// The nodes that are next in a task's stealing order may now consider claiming the task.
         case turn(Int32)
         /// A node checks whether to request a task.
         case look(Int32, node: Int32)
@@ -52,11 +53,11 @@ struct StealingCluster {
     var shares: DelayedShares
     let delays: NewsDelays
     var lock: LockCluster
-    /// The minimum time that a node waits before requesting a task, by its rank, in nanoseconds.
+    /// For each stealing rank, the minimum time that a node waits before it requests a task, in
+    /// nanoseconds.
     let shortestWaits: [Int64]
-    /// The age of a task, in nanoseconds, by which every node with room has requested it.
-    ///
-    /// It is `nil` if the policy does not rank nodes.
+    /// The nanoseconds after a task's submission by which every node with room has requested it;
+    /// `nil` if the steal policy does not rank nodes.
     let overdueAfter: Int64?
     var changes = ChangeRate()
     /// Ended tasks that nodes still keep, in the order of their ends.
@@ -186,7 +187,8 @@ struct StealingCluster {
                     .heard(Int32(number), node: Int32(node)), at: hearing(of: number, by: node))
             }
         } else {
-            // Nodes with a due task beyond their stealer's window rescan when the new task arrives.
+            // A stalled node has a due task outside the part of the queue that it scans. Such nodes
+            // scan again when they learn of the new task.
             for node in stalled.sorted() {
                 queue.insert(
                     .heard(Int32(number), node: node), at: hearing(of: number, by: Int(node)))
@@ -210,7 +212,7 @@ struct StealingCluster {
                 Int(told.pattern), from: places[Int(told.origin)], to: places[node])
     }
 
-    /// When a task's claim reaches a node; `.max` while it is unclaimed.
+    /// When a node learns that task `number` has been claimed; `.max` while the task is unclaimed.
     func overtaking(of number: Int, by node: Int) -> Int64 {
         let told = news[number]
         guard let holder = told.holder else { return .max }
@@ -231,7 +233,9 @@ struct StealingCluster {
         case claim, startup, end, close
     }
 
-    /// A separate generator per task and draw, so that the order of calls does not matter.
+    /// The random generator for one quantity (`draw`) of task `number`.
+    ///
+    /// Each has its own seed, so the order of calls does not matter.
     func draws(for number: Int, _ draw: Draw) -> SeededGenerator {
         SeededGenerator(seed: Digest.mix(study.seed &+ draw.rawValue << 56, UInt64(number)))
     }
@@ -270,7 +274,7 @@ struct TaskNews {
     var told: Int64
     /// The node at which the task was submitted.
     var origin: Int32
-    /// The stealing rank for this task of the node at ring position 0.
+    /// The priority (stealing rank) that the ring's first node has for this task.
     var start: Int32
     /// The task's sequence number at its origin node.
     var sequence: Int32
@@ -279,7 +283,8 @@ struct TaskNews {
     var firstDelay: Int64
     /// The stealing rank of the next node to consider this task.
     var turn: Int32 = 0
-    /// The index of the sample push in `NewsDelays` whose delays the submission uses.
+    /// Selects which of the sampled pushes in `NewsDelays` supplies the submission's delay to each
+    /// node.
     var pattern: Int32
     var claimPattern: Int32 = 0
     private var holderPlusOne: Int32 = 0

@@ -19,7 +19,7 @@ struct StealingNode {
     var asked: Int64 = 0
     /// When the node next looks for tasks to steal.
     var wakeAt: Int64 = .max
-    /// The time of the node's latest push, which may be in the future.
+    /// When the node last pushed table changes to its peers, or will do so if a push is scheduled.
     var lastPush: Int64 = -1_000_000_000
     var refusals: [Refusal] = []
 

@@ -8,7 +8,8 @@ package enum Arrivals: Hashable, Sendable, StudyValue {
     case poisson
     /// Bursts that arrive as a Poisson process, with geometrically distributed sizes.
     case bursts(size: Double)
-    /// Poisson arrivals in on periods and none in off periods, both of exponential length.
+    /// Alternating "on" periods with Poisson arrivals and "off" periods without arrivals; the
+    /// periods' lengths are exponentially distributed.
     ///
     /// Source: the interrupted Poisson process, Kuczura (1973); a Markov-modulated process of two
     /// states.
@@ -90,11 +91,11 @@ package enum Arrivals: Hashable, Sendable, StudyValue {
         return times
     }
 
-    /// Draws arrival times for `onOff`, with the rate in on periods raised to keep the overall
-    /// mean.
+    /// Generates arrival times for `onOff`; the rate during "on" periods is raised so that the
+    /// overall mean rate is unchanged.
     ///
-    /// A gap that crosses the end of a period is redrawn, which is valid as the process is
-    /// memoryless.
+    /// A gap between arrivals that crosses the end of a period is drawn again, which is valid
+    /// because the process is memoryless.
     private func onOff(
         _ count: Int, _ interval: Double, on: Double, off: Double,
         _ random: inout SeededGenerator

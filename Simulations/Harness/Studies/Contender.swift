@@ -19,7 +19,8 @@ package struct Contender: Sendable, StudyValue {
         case centralDRF
         /// One queue with reservations and EASY backfill: `BackfillQueue`.
         case centralEASY(BackfillQueue.Rules)
-        /// One queue that holds a task up to `wait` for a node with its data: `DataQueue`.
+        /// A central queue (`DataQueue`) that delays a task by up to `wait`, so that it can run on
+        /// a node that has its data.
         case centralData(wait: Duration)
         /// Sparrow's late binding, with `ratio` reservations per task: `LateBinding`.
         case lateBinding(ratio: Int)
@@ -100,7 +101,8 @@ package struct Contender: Sendable, StudyValue {
         }
     }
 
-    /// Applies arguments to a policy; policies not listed here keep their defaults.
+    /// The steal policy `usual`, tuned by `arguments`; a policy that accepts no arguments keeps its
+    /// defaults.
     private static func policy(
         _ usual: StealPolicy, _ arguments: inout Arguments
     ) throws(StudyError) -> StealPolicy {

@@ -1,8 +1,9 @@
-/// The dominant share that each user is entitled to, if all nodes were one and tasks could be divided.
+/// The dominant share that each user would be entitled to if the cluster were one machine and tasks
+/// were divisible.
 ///
-/// Priorities are served in descending order. Within one, all users' dominant shares rise together,
-/// in proportion to their weights. A user stops when their demand is met or a resource that they need
-/// runs out.
+/// Priorities are served from highest to lowest. Within a priority, all users' dominant shares rise
+/// together, in proportion to their weights. A user's share stops rising when their demand is met
+/// or a resource that they need runs out.
 ///
 /// Source: progressive filling, in Ghodsi et al., "Dominant Resource Fairness" (NSDI 2011).
 struct FairShares {

@@ -6,20 +6,23 @@ package struct FairnessResult: Sendable {
     package var violation: Violation?
     /// The measured values; measures that do not apply to this run are missing.
     package var measures: [Measure: Double]
-    /// How long each task waited for its program to start, in seconds, without the warm-up.
+    /// The seconds that each task waited for its program to start; excludes tasks of the warm-up.
     package var waits: [Double]
-    /// Each task's time from submission to end, divided by its run time; without the warm-up.
+    /// Each task's time from submission to end, divided by its run time; excludes tasks of the
+    /// warm-up.
     package var slowdowns: [Double]
-    /// Seconds from each job's submission to the end of its last task; without the warm-up.
+    /// The seconds from each job's submission to the end of its last task; excludes jobs of the
+    /// warm-up.
     package var responses: [Double]
-    /// The share of its cores' time that each machine was busy, from the end of the warm-up to the
-    /// last submission.
+    /// Each machine's CPU utilisation, as a fraction, from the end of the warm-up to the last
+    /// submission.
     package var busyShares: [Double]
     /// Each user's share of the cluster, without the warm-up.
     package var users: [UserShare] = []
     /// Samples of how unevenly the machines were loaded over time, including the warm-up.
     package var imbalance: [StudySample]
-    /// The node and time of the first `timelineCountMax` task executions, including the warm-up.
+    /// Where and when the first `timelineCountMax` task executions ran, including those of the
+    /// warm-up.
     package var timeline: [StudyRun.Span]
     /// Virtual seconds from the first submission to the end, and the number of events.
     package var span: (seconds: Double, events: Int)

@@ -33,7 +33,7 @@ package struct FairnessStudy: Sendable {
     package var meanService: Duration = .seconds(8)
     /// The distribution of run times.
     package var service = ServiceShape.exponential
-    /// The largest ratio of a job's random timeout to its run time; 0 for no timeouts.
+    /// Each job gets a random timeout of at most this multiple of its run time; 0 for no timeouts.
     package var timeoutFactor = 0.0
     /// How many tasks a job has; they are submitted together.
     package var tasksPerJob = 1
@@ -41,7 +41,7 @@ package struct FairnessStudy: Sendable {
     package var cpus: [Double] = [1]
     /// The memory sizes from which each task's request is drawn uniformly.
     package var memory = [ByteCount(64 << 20)]
-    /// The number of data sets, of which each job needs one; 0 for jobs without data.
+    /// The number of data sets; each job needs one of them, or no data if this is 0.
     package var dataSetCount = 0
     /// How large each data set is.
     package var dataSetSize = ByteCount(1 << 30)
@@ -74,11 +74,11 @@ package struct FairnessStudy: Sendable {
     package var delay = DelayRange(.microseconds(100), .microseconds(600))
     /// The mean time to start a container's program; uniform from 0.3 to 1.7 times this.
     package var startup: Duration = .milliseconds(34)
-    /// A task counts as starved if its wait exceeds this × (its wait in a central queue + its run
-    /// time).
+    /// A task counts as starved if it waits longer than this factor times the sum of its run time
+    /// and the wait that a central queue would give it.
     package var starvationFactor = 5.0
-    /// The fraction of the submission period, at its start, that is not measured while the cluster
-    /// fills.
+    /// The length of the warm-up, as a fraction of the submission period; nothing is measured in
+    /// it, since the cluster is still filling.
     package var warmUpShare = 0.1
 
     /// The minimum run time used when computing slowdown, so that tiny tasks do not dominate it.

@@ -1,9 +1,13 @@
 /// How much of the production core a study simulates.
 package enum Fidelity: String, CaseIterable, Sendable, StudyValue {
-    /// The whole core on every node; each has a full task table, so cost grows as nodes × tasks.
+    /// Simulates the whole core on every node.
+    ///
+    /// Each node has a full task table, so the cost grows as nodes × tasks.
     case whole
-    /// Simulates only stealing and the lock, without faults; table replication is modelled as a
-    /// delay that matches the whole core's.
+    /// Simulates only stealing and the lock, without faults.
+    ///
+    /// Table replication is replaced by a delay that matches the delay in a simulation of the whole
+    /// core.
     case stealing
 
     /// Parses `whole` or `stealing`.

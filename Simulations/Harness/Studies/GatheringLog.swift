@@ -10,7 +10,8 @@ package struct GatheringLog {
     private var ranks: [TaskID: (task: Int, number: Int)] = [:]
     private var waiting: [Place: (token: FencingToken, since: Int64)] = [:]
     private var unfinished: Set<TaskID> = []
-    /// The finished intervals in which a rank held room, ordered by their ends.
+    /// The past intervals in which a rank reserved resources while it waited to start, ordered by
+    /// end time.
     package private(set) var holds: [StudyRun.Span] = []
     /// How often rank 0 of a multi-node task gave up its claim without starting.
     package private(set) var abandonedCount = 0

@@ -1,4 +1,5 @@
-/// A metric of one run; the warm-up (`warmup`), about the first tenth, is not counted.
+/// A metric of one run; it excludes the warm-up (parameter `warmup`), which is about the first
+/// tenth of the run.
 package enum Measure: String, CaseIterable, Sendable, Comparable {
     case jain, gini
     case busyRatio = "busy_max_over_min"

@@ -15,8 +15,8 @@ package struct StudyFigure: Hashable, Sendable {
         case imbalance
         /// The nodes' shares of busy time, in rising order.
         case nodes
-        /// Which task ran where and when in the first seed's run, between two times in seconds since
-        /// the first submission.
+        /// A timeline of the tasks on each node in the first seed's run; `from` and `to` are
+        /// seconds since the first submission.
         case timeline(from: Double, to: Double)
     }
 
@@ -78,8 +78,10 @@ package struct StudyFigure: Hashable, Sendable {
         only.first { $0.name == dimension.name }?.values ?? dimension.values
     }
 
-    /// The value combinations that each get a drawing: those of the swept parameters not used as an
-    /// axis, rows or series.
+    /// The settings of each of the figure's drawings.
+    ///
+    /// There is one drawing per combination of the swept parameters that the figure does not use
+    /// for an axis, rows or series.
     package func facets(of plan: StudyPlan) -> [[StudyPlan.Setting]] {
         plan.dimensions.filter { !placed.contains($0.name) }.reduce([[]]) { facets, dimension in
             facets.flatMap { facet in

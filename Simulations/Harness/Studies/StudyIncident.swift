@@ -4,7 +4,7 @@ import Model
 package struct StudyIncident: Hashable, Sendable, StudyValue {
     /// The kinds of fault that a study can inject.
     package enum Kind: Hashable, Sendable {
-        /// The machines stop, with all that they run; they come back with their disks.
+        /// The machines stop, which kills their tasks; they come back with their disks intact.
         case loss
         /// The machines run at this share of their speed.
         case slow(Double)

@@ -26,7 +26,8 @@ extension StudyOutcome {
         var cells: [Cell]
     }
 
-    /// Groups cells by series value; a value has the same colour in all figures.
+    /// Groups a study's cells by their value of the parameter `figure.series`; each value has the
+    /// same colour in all figures.
     private func groups(_ cells: [Cell], _ figure: StudyFigure) -> [Group] {
         guard let series = figure.series else {
             return [Group(name: "", style: 0, cells: cells)]

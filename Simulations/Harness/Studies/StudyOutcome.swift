@@ -47,9 +47,10 @@ package struct StudyOutcome: Sendable {
         }
     }
 
-    /// The mean of a measure over a cell's seeds, with its interval; `nil` when no run has it.
+    /// The mean of a measure over a cell's runs, with its confidence interval; `nil` if no run has
+    /// that measure.
     ///
-    /// A single run has an infinite interval.
+    /// With only one run, the interval is infinite.
     package func estimate(of measure: Measure, in cell: Cell) -> Estimate? {
         estimate(cell.records.compactMap { $0.measures[measure.name] })
     }

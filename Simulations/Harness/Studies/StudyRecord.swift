@@ -24,15 +24,17 @@ package struct StudyRecord: Codable, Sendable {
     package var times: [Double]
     /// The standard deviation of the nodes' load at each of `times`.
     package var deviations: [Double]
-    /// What ran where and when on the first few nodes; only for a study's first seed.
+    /// When each task ran on each of the first few nodes; recorded only for a study's first seed.
     package var spans: [Span]
     /// The number of simulated events.
     package var events: Int
 
-    /// The quantiles stored for a distribution: 0, 1/200 … 1, finer in the tail.
+    /// The levels at which a distribution's quantiles are stored: 0 to 1 in steps of 1/200, with
+    /// finer steps above 0.99.
     package static let shares: [Double] =
         (0..<198).map { Double($0) / 200 } + (0...20).map { 0.99 + Double($0) / 2_000 }
-    /// The most points that a curve over time or nodes has; a plot could not show more.
+    /// The maximum number of points stored for a curve, whether its x axis is time or nodes; a plot
+    /// could not show more.
     package static let pointsMax = 240
     /// How many nodes a timeline shows at most.
     package static let timelineNodesMax = 20

@@ -85,7 +85,8 @@ extension StudyReport {
             """
     }
 
-    /// The footer text: the settings shared by all runs, and the behaviour digest.
+    /// The footer text: the settings shared by all runs, and the digest that identifies the
+    /// simulator's behaviour.
     private var settings: String {
         let shared = outcome.plan.parameters.map { "\($0.name) \($0.value)" }
         let policies = outcome.plan.policies.filter { $0.name != $0.value }

@@ -11,7 +11,8 @@ package struct StudyReport: Sendable {
     package struct Figure: Sendable {
         /// The figure's definition.
         package var plan: StudyFigure
-        /// One drawing and its heading per combination of the swept values that are not plotted.
+        /// The drawings with their headings: one for each combination of the swept parameters that
+        /// a drawing does not plot.
         package var drawings: [(facet: String, drawing: Drawing)]
     }
 
@@ -121,7 +122,8 @@ package struct StudyReport: Sendable {
             package var seeds: [UInt64]
             /// The estimates, by measure name.
             package var measures: [String: Interval]
-            /// The estimates relative to the baseline with the same seed, by measure name.
+            /// For each measure name, the estimated ratio to the baseline policy's value in runs
+            /// with the same seed.
             package var ratios: [String: Interval]?
         }
 

@@ -129,7 +129,7 @@ extension StudyRun {
         }
     }
 
-    /// How unequally the nodes' cores are in use, up to the last submission.
+    /// Samples how much CPU load differs between nodes, every `interval` until the last submission.
     func imbalance(every interval: Int64) -> [StudySample] {
         var changes: [(time: Int64, node: Int, millis: Int64)] = []
         changes.reserveCapacity(2 * spans.count)

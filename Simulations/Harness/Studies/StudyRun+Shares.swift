@@ -20,7 +20,8 @@ extension StudyRun {
         return totals.map { $0.shares(of: capacity) }
     }
 
-    /// The shares and waits of each user who submitted a task after the warm-up that also ended.
+    /// Each user's shares and waits; a user is omitted if none of their tasks submitted after the
+    /// warm-up has ended.
     var userShares: [UserShare] {
         let held = heldShares
         var waits: [[Double]] = users.map { _ in [] }
@@ -99,7 +100,7 @@ extension StudyRun {
 
     // MARK: Incidents
 
-    /// From the end of each attempt that was cut short to the next start of its task, in seconds.
+    /// For each interrupted attempt, the seconds from its end until its task started again.
     var rerunDelays: [Double] {
         var lastEnds: [Int: Int64] = [:]
         var delays: [Double] = []
@@ -130,10 +131,12 @@ extension StudyRun {
     /// For how many seconds the imbalance must be back to normal to count as converged.
     static let convergenceWindow = 5.0
 
-    /// Seconds after `time` until the imbalance is normal again; `nil` if never, or if unknown.
+    /// The seconds from `time` until the load imbalance is back to normal; `nil` if it never is, or
+    /// if that is unknown.
     ///
-    /// Normal means that its average over `convergenceWindow` is at most two standard deviations
-    /// above the mean of the samples before `calm`.
+    /// The baseline is the samples taken before the time `calm`. The imbalance is normal when its
+    /// average over `convergenceWindow` is at most two standard deviations above the baseline's
+    /// mean.
     static func convergence(
         _ samples: [StudySample], before calm: Double, after time: Double
     ) -> Double? {

@@ -43,7 +43,7 @@ extension StudyRun {
         result.measures[.smallWaitP95] = Statistics.quantile(0.95, of: small.sorted())
     }
 
-    /// Counts preemptions and the work that they cost, if any task allows them.
+    /// Counts preemptions and the work lost to them, if any task is preemptible.
     func measurePreemptions(_ result: inout FairnessResult) {
         guard tasks.contains(where: { users[$0.user].isPreemptible }) else { return }
         var lastStops: [[Int]: Int64] = [:]

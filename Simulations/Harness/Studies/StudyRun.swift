@@ -163,7 +163,8 @@ package struct StudyRun: Sendable {
     package var end: Int64 = 0
     /// The costs from the end of the warm-up on.
     package var costs = Costs()
-    /// The costs from the end of the warm-up to the last submission.
+    /// The claims, network traffic and events counted from the end of the warm-up to the last
+    /// submission.
     package var windowCosts = Costs()
     /// The bytes of data sets that nodes fetched, in the whole run.
     package var fetchedBytes: UInt64 = 0

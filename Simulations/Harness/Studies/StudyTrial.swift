@@ -50,7 +50,7 @@ extension StudyTrial {
 
     /// A digest of the results of a few small runs, used to detect stale stored results.
     ///
-    /// It changes when an edit to the core, the harness or a measure affects those results.
+    /// It changes when an edit to the core, the harness or a measure affects those runs.
     package static var behaviour: UInt64 {
         let report = World.run(Scenario(seed: 1, nodeCount: 3, taskCount: 20))
         var words = ["\(SoftwareVersion.text)", "\(report.traceHash)"]

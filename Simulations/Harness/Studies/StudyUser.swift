@@ -2,8 +2,9 @@ import Model
 
 /// A user who submits tasks in a study.
 ///
-/// The production core sees only the user's name, as each task's submitter, and the priority.
-/// `weight` affects only the measures, and the reference schedulers that order users by share.
+/// The production core sees only the user's priority and name; the name is each task's submitter.
+/// `weight` is used only to compute measures, and by reference schedulers that order users by
+/// share.
 package struct StudyUser: Hashable, Sendable, StudyValue {
     /// What the user is called.
     package var name: String
@@ -21,7 +22,7 @@ package struct StudyUser: Hashable, Sendable, StudyValue {
     package var meanService = Duration.zero
     /// Whether the user's tasks may be stopped for others; they then start over.
     package var isPreemptible = false
-    /// On how many nodes each of the user's tasks runs; `cpus` and `memory` are for each of them.
+    /// The number of nodes that each of the user's tasks runs on; `cpus` and `memory` are per node.
     package var nodeCount = 1
 
     /// Makes a user whose tasks have the study's default size and run time.

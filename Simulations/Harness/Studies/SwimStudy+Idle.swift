@@ -40,7 +40,8 @@ extension SwimStudy {
         ]
     }
 
-    /// How soon each node would have been probed, had it failed at a random moment.
+    /// Report rows for the number of probe periods from a random moment until each node is next
+    /// probed, which is when a failure would be noticed.
     private func detectionRows(_ probed: [[Instant]], since begin: Instant) -> [SwimRow] {
         var random = SeededGenerator(seed: seed ^ 0x5357_494D)
         let waits = probed.compactMap { times -> Double? in

@@ -12,7 +12,7 @@ package struct SwimStudy: Sendable {
     package var seed: UInt64
     /// For how many probe periods load and detection are measured.
     package var periods = 20
-    /// How many joins, leaves and failures are measured: this many of each, one at a time.
+    /// How many times each kind of event (join, leave, failure) is measured; events do not overlap.
     package var eventCount = 5
     /// About how many probes are sent in the packet loss study.
     package var lossyProbes = 250_000
@@ -77,9 +77,10 @@ package struct SwimStudy: Sendable {
 
     // MARK: Changes
 
-    /// Performs `change`, and measures how soon the observers see a member in `state`.
+    /// Performs `change`, and measures how soon the observers see node `number` in `state`.
     ///
-    /// - Returns: The seconds until the first observer does, and until all do; `nil` on timeout.
+    /// - Returns: The seconds until the first observer sees that state, and until all observers see
+    ///   it; `nil` on timeout.
     private func watch(
         _ cluster: MembershipCluster, _ number: Int, become state: MembershipState,
         seenBy observers: Set<Int>, after change: () -> Void

@@ -45,7 +45,8 @@ struct SwimTheory {
     /// Packets per node and period: a probe and its answer.
     var packetsPerPeriod: Double { 2 }
 
-    /// Packets per period of the busiest node, which answers the most random probes.
+    /// The expected packets per probe period at the busiest node, namely the node that happens to
+    /// be probed most often.
     func packetsOfBusiest(periods: Int) -> Double {
         1 + largestOfPoisson(mean: Double(periods)) / Double(periods)
     }

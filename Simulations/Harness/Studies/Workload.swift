@@ -58,12 +58,13 @@ package struct Workload: Sendable {
         }
     }
 
-    /// Gives each job a timeout, unless a trace has one for it or the study wants none.
+    /// Gives each job a timeout, unless the trace already specifies it or the study disables
+    /// timeouts.
     ///
     /// No task reaches its timeout, even on the slowest node, so all schedulers do the same work.
     ///
-    /// Source: the estimates of Mu'alem and Feitelson (IEEE TPDS 2001), uniform from the run time to a
-    /// multiple of it.
+    /// Source: the run time estimates of Mu'alem and Feitelson (IEEE TPDS 2001), which are uniform
+    /// between the true run time and a multiple of it.
     private mutating func assignTimeouts(_ study: FairnessStudy) {
         guard study.timeoutFactor > 0 || study.trace != nil else { return }
         var longest = Array(repeating: Int64(0), count: (tasks.last?.job ?? 0) + 1)

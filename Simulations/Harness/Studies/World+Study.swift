@@ -134,7 +134,8 @@ extension World {
         }
     }
 
-    /// Logs whether a node's own table shows it holding a claim on a rank that has not started.
+    /// Records whether a node holds a claim on a rank that has not started, according to that
+    /// node's task table.
     func noteHold(of rank: TaskID, on machine: Machine) {
         guard log.gatherings.task(of: rank) != nil, let node = machine.node else { return }
         let own = node.task(rank)?.attempts.last { $0.node == node.id && $0.phase < .running }

@@ -1,11 +1,11 @@
 import Cron
 import Model
 
-/// A time zone whose clocks are put forward by a minute every second or two.
+/// A time zone whose local time jumps forward by a minute every second or two.
 ///
-/// Cron counts in minutes, but faults last only half a minute. In this zone a schedule has many
-/// runs in that time, while wall clocks keep their true rate. It also skips an hour once, and
-/// repeats minutes once.
+/// Cron counts in minutes, but the safety phase lasts only half a minute. This zone lets a schedule
+/// fire many times in that phase, while wall clocks keep their true rate. The zone also skips an
+/// hour once, and repeats some minutes once.
 struct FastZone {
     /// The name by which schedules refer to this time zone.
     static let name = "Simulation/Fast"
@@ -22,9 +22,10 @@ struct FastZone {
     /// When clocks are put back, and which minutes then repeat; `nil` if that never happens.
     let fold: (at: WallTime, minutes: ClosedRange<Int64>)?
 
-    /// Makes a random zone whose clocks keep jumping forward for `span`.
+    /// Makes a random time zone whose local time keeps jumping forward, for the duration `span`.
     ///
-    /// Each daylight saving change has an even chance of occurring within `early` of `start`.
+    /// Each of its two daylight saving changes has a 50% chance of occurring before `start +
+    /// early`.
     init(
         from start: WallTime, span: Duration, early: Duration, periodMin: Duration,
         using random: inout SeededGenerator

@@ -1,10 +1,12 @@
 import Cluster
 import Model
 
-/// Records one schedule's client actions, and the runs observed in containers and in the lock.
+/// Records what a schedule's client did, and which of the schedule's runs were seen in containers
+/// and in the lock.
 ///
-/// Runs are numbered by their due minute, a multiple of `interval`. If the schedule runs again when
-/// clocks are put back, `shift` is added from then on, to keep the numbers unique.
+/// A run's number is its due minute, a multiple of `interval`. If the schedule fires again in the
+/// minutes that repeat when clocks are put back, `shift` is added to all later numbers to keep them
+/// unique.
 struct ScheduleLedger {
     let id: TaskID
     var spec: TaskSpec
@@ -36,7 +38,7 @@ struct ScheduleLedger {
     /// The task of each run that has a record.
     private(set) var tasks: [Int64: TaskID] = [:]
     private var started: Set<Int64> = []
-    /// The runs that the lock has closed, other than by a skip.
+    /// The due minutes of the runs that the lock has closed, excluding skipped runs.
     private var ended: Set<Int64> = []
     private var skipped: [ClosedRange<Int64>] = []
 
@@ -47,7 +49,8 @@ struct ScheduleLedger {
 
     // MARK: Events
 
-    /// Records a run's task ID; returns a problem if it is off schedule or has two IDs.
+    /// Records a scheduled run's task ID; returns an error text if the run's time is not in the
+    /// schedule, or if the run already has another ID.
     mutating func identify(_ task: TaskID, due: Int64) -> String? {
         guard due.isMultiple(of: interval) else { return "does not match its expression" }
         defer { tasks[due] = task }
@@ -64,8 +67,8 @@ struct ScheduleLedger {
     /// Records that the lock has closed a run that was not skipped.
     mutating func didEnd(_ due: Int64) { ended.insert(due) }
 
-    /// Records that the lock has closed runs as skipped; returns one that had started anyway, if
-    /// any.
+    /// Records that the lock has skipped the runs in `dues`; if one of those runs had started
+    /// anyway, returns its due minute.
     mutating func didSkip(_ dues: ClosedRange<Int64>) -> Int64? {
         skipped.append(dues)
         return started.filter(dues.contains).min()
@@ -73,7 +76,10 @@ struct ScheduleLedger {
 
     // MARK: Queries
 
-    /// The minute that identifies a run, shifted if clocks were put back before it.
+    /// The minute number that identifies a scheduled run.
+    ///
+    /// Once clocks have been put back, `shift` is added, so that repeated local minutes get
+    /// distinct numbers.
     func minute(of due: DueTime) -> Int64 {
         guard let repeated, due.isRepeat || due.minute.value > repeated.upperBound else {
             return due.minute.value
@@ -89,7 +95,8 @@ struct ScheduleLedger {
         return zone.latestMinute(at: time, sinceFold: true) + Self.shift
     }
 
-    /// When the minute numbered `due` begins; that must be within a day of `time`.
+    /// The wall time at which minute number `due` begins; the minute must be within a day of
+    /// `time`.
     func instant(of due: Int64, near time: WallTime) -> WallTime {
         var (early, late) = (time.milliseconds - 86_400_000, time.milliseconds + 86_400_000)
         while late - early > 1 {
@@ -108,13 +115,14 @@ struct ScheduleLedger {
             .first { exists($0) && !ended.contains($0) && !isSkipped($0) }
     }
 
-    /// The due minutes of the runs that `skip` covers, starting at `due`.
+    /// The range of scheduled times, in minutes, of the runs that `skip` skips; the first run is at
+    /// `due`.
     func dues(coveredBy skip: RunSkip, from due: DueTime) -> ClosedRange<Int64> {
         var last = due
         last.minute.value += Int64(skip.count - 1) * interval
         guard skip.cause == .removed else { return minute(of: due)...minute(of: last) }
-        // Removing a schedule skips all its later runs. If the skip starts in the minutes that
-        // repeat when clocks go back, it covers only the rest of those minutes.
+        // Removing a schedule skips all its later runs. But if the first skipped run is in the
+        // minutes that repeat when clocks go back, this skip ends with those minutes.
         guard due.isRepeat, let repeated else { return minute(of: due)...Int64.max }
         return minute(of: due)...(repeated.upperBound + Self.shift)
     }

@@ -14,20 +14,22 @@ package struct ScheduleSoak {
     ///
     /// One sample would not do, since the lock's log grows and shrinks with compaction.
     private static let samplesPerPart = 16
-    /// The growth in a component's count of in-memory values that the leak check always tolerates.
+    /// The leak check lets each component gain at least this many in-memory values.
     ///
-    /// Some queues are compacted only now and then, and priority ageing fills its queue over days.
+    /// Some growth is normal: some queues are compacted only now and then, and the queue for
+    /// priority ageing takes days to fill.
     private static let valuesMargin = 1_000
     /// The minimum length of a soak.
     ///
-    /// Each scheduled run sets a ten-minute timer, and the first must fire in the soak's first
-    /// half.
+    /// Each scheduled run sets a ten-minute timer, and the earliest of those timers must fire
+    /// before the soak is half over.
     private static let checkTimeMin: Duration = .seconds(1_500)
     /// How long a run may take.
     private static let runTimeMax: Duration = .seconds(10)
-    /// How long ended runs are kept: `retention`, or `keptAtLeast` if the history is full.
+    /// Ended runs are kept for `retention`, or only for `keptAtLeast` if the history is full.
     ///
-    /// Both are scaled down, from a week and an hour, so that a short soak reaches a steady state.
+    /// The production values, a week and an hour, are scaled down so that a short soak reaches a
+    /// steady state.
     private static let retention: Duration = .seconds(300)
     private static let keptAtLeast: Duration = .seconds(6)
 
@@ -52,10 +54,11 @@ package struct ScheduleSoak {
         world.run(until: world.now + 2_000_000_000)
     }
 
-    /// Simulates the runs in ten equal parts, and reports the largest state sizes in each part.
+    /// Simulates `total` scheduled runs in ten equal batches, and reports the peak sizes of the
+    /// nodes' state in each batch.
     ///
-    /// - Throws: When a run does not start exactly once and complete, or when a size is clearly
-    ///   larger in the second half than in the first. Steady growth would double a size.
+    /// - Throws: If a run does not start exactly once and complete, or if a size is clearly larger
+    ///   in the last five batches than in the first five. Steady growth would double it.
     package mutating func check(runCount total: Int, report: (Int, Sizes) -> Void)
         throws(Violation)
     {

@@ -26,7 +26,8 @@ enum StateSize {
         ]
     }
 
-    /// How many values each part of the node holds, counted by reflection so that none is left out.
+    /// How many values each of the node's components keeps in memory; reflection ensures that no
+    /// component is missed.
     static func inMemory(on machine: Machine) -> [String: Int] {
         guard let parts = machine.node?.ask({ Mirror(reflecting: $0).children }) else { return [:] }
         let counts = parts.map { ("values in \($0.label ?? "")", valueCount(in: $0.value)) }

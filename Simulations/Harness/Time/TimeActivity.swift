@@ -12,11 +12,12 @@ package enum TimeActivity: String, Sendable, CaseIterable {
     case runRestarted
     /// A scheduled run started in a minute that repeats because clocks were put back.
     case runRepeated
-    /// A run has started while an earlier one still runs, which its schedule allows.
+    /// A scheduled run started while an earlier run was still running, and the schedule allows such
+    /// overlap.
     case runOverlapped
     /// A run was lost with its node.
     case runLost
-    /// A run of a schedule that a client triggered manually has started.
+    /// A run that a client triggered manually on a schedule has started.
     case manualRunStarted
     /// Runs were skipped because their schedule was paused.
     case skippedPaused

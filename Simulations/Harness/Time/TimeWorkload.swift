@@ -1,12 +1,13 @@
 import Model
 
-/// Draws a run's schedules, start times and wrong clocks.
+/// Randomly chooses a run's schedules, task start times and clock errors.
 ///
-/// It has its own random generator, so that runs without these are unaffected.
+/// It has its own random generator, so it does not affect the run's other random choices.
 struct TimeWorkload {
     /// A scheduled event of the workload.
     enum Step {
-        /// A schedule's client polls its status, and requests any change that is due.
+        /// The simulated client that owns a schedule polls the schedule's status, and requests any
+        /// change that is due.
         case tend(Int)
         /// A machine's wall clock jumps.
         case jump(Int)
@@ -29,7 +30,8 @@ struct TimeWorkload {
     /// How far a correct wall clock may be ahead of true time.
     static let rightSkewMax: Duration = .milliseconds(500)
     private static let majorityError: Duration = .seconds(20)
-    /// The wall clock errors to inject, from one that nodes tolerate up to a year.
+    /// The wall clock errors to inject; the smallest is within the nodes' tolerance, and the
+    /// largest is a year.
     private static let errorSeconds = [8, 15, 90, 3_600, 365 * 86_400]
     private static let delayedShare = 0.08
 
@@ -55,10 +57,11 @@ struct TimeWorkload {
     /// Draws the small skew of a correct clock.
     mutating func rightSkew() -> Duration { random.duration(upTo: TimeWorkload.rightSkewMax) }
 
-    /// The error of a wrong clock after its next jump.
+    /// Picks the error that a faulty wall clock will have after its next jump.
     ///
-    /// Wrong clocks in a minority get different errors. If they agreed, they could form the
-    /// majority of reachable nodes while other machines are down, which voids the guarantees.
+    /// If only a minority of clocks is faulty, each gets a different error. Faulty clocks that
+    /// agreed could outvote the correct clocks while some machines are down, and Magpie guarantees
+    /// nothing in that case.
     mutating func wrongSkew(of machine: Int) -> Duration {
         if isMajorityWrong { return TimeWorkload.majorityError * (random.index(below: 3) - 1) }
         guard !random.happens(0.25) else { return rightSkew() }

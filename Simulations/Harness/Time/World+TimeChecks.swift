@@ -6,7 +6,8 @@ import ProtocolInspection
 
 @testable import Reports
 
-/// Checks schedules and start times against true time, containers and the lock's closes.
+/// Checks schedules and start times against true time, the containers, and the outcomes in the
+/// lock.
 extension World {
     /// The allowed deviation from true time: the error bound of a majority of clocks, plus drift.
     private var slack: Duration {
@@ -126,7 +127,8 @@ extension World {
 
     // MARK: Closes
 
-    /// Checks that a run was closed with its program's result, or skipped for a real cause.
+    /// Checks that a scheduled run was closed with its program's result, or skipped for a valid
+    /// reason.
     func checkTimedClose(_ close: CommittedClose) {
         let outcome = close.outcome
         if let schedule = timed.schedules.first(where: { $0.id == close.task }) {
@@ -193,8 +195,8 @@ extension World {
     /// Describes a schedule or scheduled run that is still unfinished, if any.
     func unsettledSchedule(among present: [Machine]) -> String? {
         for schedule in timed.schedules where arrayChecker.close(of: schedule.id) == nil {
-            // The nodes may lack a schedule if the disks that held it were lost, or if an absent
-            // node with an older version kept it from being added.
+            // Nodes may lack the schedule for two valid reasons: the disks that held it were lost,
+            // or adding it was refused because an absent node has an older version.
             let isExcused = !absentees.isEmpty || schedule.acknowledged != nil && hasLost(schedule)
             if isExcused, present.allSatisfy({ status(of: schedule, on: $0) == nil }) { continue }
             let state =

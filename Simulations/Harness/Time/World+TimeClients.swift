@@ -10,7 +10,7 @@ extension World {
     /// The time on a perfect wall clock.
     var trueTime: WallTime { VirtualClock().wall(at: now) }
 
-    /// Draws the zone, the schedules and the wrong clocks of the safety phase.
+    /// Randomly chooses the time zone, the schedules and the clock errors for the safety phase.
     func planTimedWork() {
         guard scenario.hasTimedWork, scenario.features >= .schedules else { return }
         let (span, scale) = (scenario.safetyPhase, scenario.absenceScale)

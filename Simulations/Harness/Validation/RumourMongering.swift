@@ -1,19 +1,22 @@
 package import Model
 
-/// Spreads one rumour among sites that stop pushing it once their peers already know it.
+/// Spreads one rumour among sites (nodes) that stop pushing it once their peers already know it.
 ///
-/// In each cycle every active site pushes to one random site, which replies whether it needed the
-/// rumour. A newly informed site is active from the next cycle on.
+/// In each cycle, every active site pushes the rumour to one random site, which replies whether the
+/// rumour was new to it. A newly informed site is active from the next cycle on.
 ///
 /// Source: Demers et al., "Epidemic Algorithms for Replicated Database Maintenance" (PODC 1987)
-/// §1.4: push, feedback, counter. To match their table 1, only consecutive needless pushes count:
-/// counting all gives a residue of .047 instead of .037 for k = 2.
+/// §1.4: push, feedback, counter. To match their table 1, a site stops after k needless pushes in a
+/// row. Stopping after k in total would leave 4.7% of the sites uninformed instead of 3.7%, for k =
+/// 2.
 package struct RumourMongering: Sendable {
     /// How many sites there are.
     package var siteCount: Int
-    /// The number of consecutive needless pushes after which a site stops spreading (k ≥ 1).
+    /// A node stops spreading a rumour after this many consecutive pushes to nodes that already
+    /// know it (k ≥ 1).
     package var patience: Int
-    /// Whether a site learns if its peer needed the rumour; if not, every push counts as needless.
+    /// Whether a site that pushes the rumour learns if its peer already knew it; without this
+    /// feedback, every push counts as needless.
     package var hasFeedback = true
 
     /// The result of spreading one rumour.

@@ -59,7 +59,8 @@ extension Validation {
         }
     }
 
-    /// The scale of nodes' waits before claiming: the mean if exponential, the maximum if uniform.
+    /// The scale of a node's random wait before claiming: the mean of an exponential distribution,
+    /// or the maximum of a uniform one.
     private static let claimScale: Duration = .milliseconds(40)
 
     private static func claims(

@@ -84,8 +84,10 @@ extension Validation {
         }
     }
 
-    /// The share of nodes that never get an update, if the first push misses the share `leftOut`
-    /// and each informed node then forwards it to one random node.
+    /// The fraction of nodes that never get an update.
+    ///
+    /// The first push misses the fraction `leftOut` of the nodes. Each node that gets the update
+    /// then forwards it to one random node.
     private static func finalSize(_ leftOut: Double) -> Double {
         var share = leftOut
         for _ in 0..<100 { share = leftOut * exponential(share - 1) }
@@ -216,7 +218,8 @@ struct Detection {
         period = configuration.probeInterval
         configuration.probeInterval = configuration.probeInterval * stretch
         probeInterval = configuration.probeInterval
-        // The suspicion must be long enough to revive the suspect before it is declared dead.
+        // Lengthen the suspicion timeout, so that the silenced node can be revived before it is
+        // declared dead.
         configuration.suspicionFactor = 8
         configuration.exchangeInterval = .seconds(1_000)
         cluster = MembershipCluster(count: count, configuration: configuration, seed: seed)

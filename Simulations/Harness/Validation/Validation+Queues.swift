@@ -9,7 +9,7 @@ extension Validation {
         var counted: Int
     }
 
-    /// The mean time from arrival to end over the jobs of one run.
+    /// Runs the queueing system once, and returns the jobs' mean time from arrival to completion.
     private static func meanResponse(
         _ setting: QueueingSetting, by scheduler: some ReferenceScheduler, _ effort: Effort
     ) -> Double {
@@ -50,7 +50,8 @@ extension Validation {
         ErlangRow(name: "M/M/2, one line", workers: 2, load: 0.7, published: 1 / (1 - 0.49)) {
             setting, effort, _ in meanResponse(setting, by: CentralQueue(), effort)
         },
-        // With a reservation in every queue, the first free worker takes the oldest job.
+        // Each job has a reservation in every worker's queue, so the first free worker takes the
+        // oldest job.
         ErlangRow(
             name: "M/M/2, late binding to all", workers: 2, load: 0.7, published: 1 / (1 - 0.49)
         ) { setting, effort, mutation in
@@ -236,8 +237,8 @@ extension Validation {
 
     /// Measures job response times as Sparrow's authors did, starting from an empty system.
     ///
-    /// It stops once one job per worker has fully started, and ignores jobs that arrived in the
-    /// first half second.
+    /// The run stops when as many jobs as there are workers have started all their tasks. Jobs that
+    /// arrived in the first half second are ignored.
     private static func firstJobs(
         _ setting: QueueingSetting, by scheduler: some ReferenceScheduler
     ) -> [Double] {

@@ -2,9 +2,11 @@ import Model
 
 /// How much computing time a validation gets.
 package enum ValidationScale: String, Hashable, Sendable, CaseIterable {
-    /// Takes seconds in a debug build, and measures only some rows, with wide confidence intervals.
+    /// A quick validation of only some published figures, with wide confidence intervals; it takes
+    /// seconds in a debug build.
     case small
-    /// Takes minutes in a release build, and measures all rows, with narrow confidence intervals.
+    /// A full validation of all published figures, with narrow confidence intervals; it takes
+    /// minutes in a release build.
     case full
 }
 
@@ -20,7 +22,7 @@ package enum ModelMutation: String, Hashable, Sendable, CaseIterable {
     case bindsEarly
     /// A deliberate model error: sites ignore whether the receiver of a rumour already knew it.
     case hearsNothing
-    /// A deliberate model error: the case that measures a lost message loses none.
+    /// A deliberate model error: the validation of message loss runs without losing any message.
     case losesNothing
     /// A deliberate model error: each member gossips to two others per round instead of one.
     case tellsTwo

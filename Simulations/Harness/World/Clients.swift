@@ -70,8 +70,8 @@ struct Job: Sendable {
     var mayWaitForCopy = false
     /// The machine that the task was last submitted to.
     var machine: Int?
-    /// In a study, the machines that store the task's inputs; it is submitted to the first that is
-    /// up.
+    /// In a study, the machines that store the task's inputs; the task is submitted to the first of
+    /// them that is up.
     var homes: [Int] = []
     /// The disks that held the task when it was acknowledged.
     var disks: Set<DiskIdentity> = []
@@ -90,14 +90,15 @@ struct Job: Sendable {
             + (spec.software?.folders.map(\.tree) ?? [])
     }
 
-    /// Whether the task has array entries, or can leave files or a log in the blob store.
+    /// Whether the task may put trees in the blob store: array entries, files or a log.
     var leavesTrees: Bool {
         hasFiles || spec.array?.entries != nil || spec.command.last == Behaviour.verboseFlag
     }
 
     /// Whether every node must show the task fields that a newer version wrote.
     ///
-    /// One surviving disk is enough: records only grow, and anti-entropy spreads them.
+    /// That is required if even one disk with those fields survives: records only grow, and
+    /// anti-entropy spreads them.
     func mustShowNewerFields(unlessAway isAway: (DiskIdentity) -> Bool) -> Bool {
         !newerDisks.allSatisfy(isAway)
     }
@@ -148,7 +149,8 @@ struct Clients {
     var retries = true
     /// How long nodes keep ended tasks.
     var retention: Duration = .seconds(3_600)
-    /// A small limit on retained ended tasks, and the minimum retention that overrides the limit.
+    /// A small cap on the number of ended tasks that nodes keep, and how long they keep a task even
+    /// if the cap is exceeded.
     var historyCap: (countMax: Int, keptAtLeast: Duration)?
     /// The share of tasks that may outlive a lease.
     var longTaskShare = 0.05

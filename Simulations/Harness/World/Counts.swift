@@ -68,7 +68,7 @@ package struct Counts: Sendable {
     package var ranks: [RankActivity: Int] = [:]
     /// What happened to tasks that pause, by kind.
     package var pauses: [PauseActivity: Int] = [:]
-    /// Which events occurred of those that `MemberActivity` lists, such as array member cancels.
+    /// The kinds of `MemberActivity` event that occurred, such as the cancel of an array member.
     package var members: Set<MemberActivity> = []
     /// What happened with clocks, start times and schedules, by kind.
     package var time: [TimeActivity: Int] = [:]

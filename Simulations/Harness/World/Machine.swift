@@ -55,7 +55,8 @@ final class Machine {
     /// How long syncs take at least; raised while the disk is slow.
     var syncMin: Duration = .microseconds(80)
     var syncMax: Duration = .microseconds(500)
-    /// When the latest scheduled disk reply is delivered; later replies must not overtake it.
+    /// The delivery time of the most recently scheduled disk reply; later replies must not arrive
+    /// before it.
     var answersDue: Int64 = 0
     /// Whether the node last reported itself as the lock's leader.
     var isLeader = false
@@ -67,13 +68,15 @@ final class Machine {
     var stageInstances: [AttemptStage: [ContainerID: UInt64]] = [:]
     /// The lock's applied log index when the checker last looked at this machine.
     var lockIndexSeen: UInt64 = 0
-    /// The last committed lock entry of this daemon instance that the checker has compared.
+    /// The position up to which the checker has compared this daemon instance's committed lock
+    /// entries with those of other nodes.
     var committedSeen = FencingToken(generation: 0, index: 0)
     /// Counts the disks that this machine has had; a restored backup counts as a new one.
     var incarnation = 0
     /// A backup of the disk, for a later rollback.
     var backup: (disk: VirtualDisk, blobs: VirtualBlobs)?
-    /// Whether the daemon runs the next version, which writes fields unknown to this one.
+    /// Whether the daemon simulates a future version, which writes fields that the current version
+    /// does not know.
     var isNewer = false
     /// Whether the machine's daemon runs an older feature level, and awaits its upgrade.
     var isOlder = false

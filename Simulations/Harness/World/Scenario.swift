@@ -48,7 +48,8 @@ package struct Scenario: Sendable {
     package var capacities: [Resources] = []
     /// Whether all nodes allow the host network, which tasks on several nodes need.
     package var allowsHostNetwork = false
-    /// How long nodes keep ended tasks; `nil` draws it: mostly long, sometimes a few seconds.
+    /// How long nodes keep ended tasks; `nil` picks a time at random, usually an hour but sometimes
+    /// only seconds.
     package var retention: Duration?
     /// The share of tasks that may outlive a lease, 0…1; `nil` draws it from the seed.
     package var longTaskShare: Double?
@@ -56,19 +57,24 @@ package struct Scenario: Sendable {
     package var features = FeatureLevel.current
     /// The multiplier for the default share of tasks that have files or write a log.
     package var fileScale = 1.0
-    /// Whether nodes have so little room for trees that they evict some; `nil` draws it.
+    /// Whether the blob budget is so small that nodes must drop some trees; `nil` decides at
+    /// random.
     package var isBudgetTight: Bool?
-    /// Whether disks are so small that nodes must evict unfetched results; `nil` draws it.
+    /// Whether disks are so small that nodes must delete unfetched results; `nil` decides at
+    /// random.
     package var hasSmallDisks: Bool?
-    /// Whether some nodes start at `FeatureLevel.initial` and upgrade later; `nil` draws it.
+    /// Whether some nodes start at `FeatureLevel.initial` and upgrade later; `nil` decides at
+    /// random.
     package var isRollingUpgrade: Bool?
-    /// Whether the run goes on until unneeded trees are gone; `nil` draws it.
+    /// Whether the run continues until nodes have deleted all unneeded trees; `nil` decides at
+    /// random.
     package var awaitsCleanup: Bool?
-    /// The share of tasks replaced by array chunks and dependents, 0…1; `nil` draws it.
+    /// The fraction of plain tasks that are replaced by array chunks and dependent tasks, 0…1;
+    /// `nil` picks it at random.
     package var arrayShare: Double?
-    /// Whether an array has more chunks than one page of results holds; `nil` draws it.
+    /// Whether an array has more chunks than fit in one result page; `nil` decides at random.
     package var hasLargeArray: Bool?
-    /// Whether an array of a million members is submitted and canceled; `nil` draws it.
+    /// Whether an array of a million members is submitted and canceled; `nil` decides at random.
     package var hasHugeArray: Bool?
     /// Whether clients resubmit the incomplete members of arrays, and download the retries' files.
     package var hasRetries = false
@@ -102,7 +108,8 @@ package struct Scenario: Sendable {
     package var hasLeftovers = false
     /// Whether power may fail between storing outputs and reporting them to the node.
     package var losesPowerWhileStoring = false
-    /// Whether machines lose mounts, are loaded by other programs, and make array members fail.
+    /// Whether machines may lose mounts, be busy with other programs, or cause array members to
+    /// fail.
     package var hasBadMachines = false
     /// The deliberate bug to enable, if any.
     package var mutation: Mutation?

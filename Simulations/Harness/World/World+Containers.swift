@@ -92,7 +92,7 @@ extension World {
         }
     }
 
-    /// Reads the log that the runner keeps; its lines appear when the program has ended.
+    /// Simulates reading a container's log, which is empty until the program has ended.
     func readLog(
         _ read: LogReadID, _ container: ContainerID, _ start: LogStart, _ wait: Duration,
         on machine: Machine

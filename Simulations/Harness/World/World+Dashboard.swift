@@ -10,7 +10,8 @@ struct ReportedUseChecker {
     var measured: [NodeID: Set<Resources>] = [:]
 }
 
-/// Simulates dashboards, and checks that reported usage is recent and true, or unknown.
+/// Simulates dashboards, and checks that any resource usage that a node reports is recent and
+/// correct.
 extension World {
     /// The age at which a node must stop reporting a usage reading, with a margin for clock drift.
     private static let readingAgeMax = Duration.seconds(11).nanoseconds

@@ -4,8 +4,8 @@ package import Model
 
 /// Simulates a duplicate: a second machine that runs from a copy of a node's disk.
 ///
-/// The cluster must keep the daemon that has run longer, and the other must stop; an operator then
-/// cleans up its machine.
+/// Of the two daemons, the one that has run longer must stay, and the younger one must stop. An
+/// operator then cleans up the stopped daemon's machine.
 extension World {
     /// The machine with this index; one past the last index gives the duplicate node.
     func place(_ index: Int) -> Machine {
@@ -79,8 +79,8 @@ extension World {
 
     /// Handles a daemon that stops itself, and checks that it had a valid cause.
     ///
-    /// The valid causes are a duplicate of its node, and a failure to persist its join. After the
-    /// latter, the daemon is restarted.
+    /// A daemon may stop if it finds a duplicate of its node, or if it fails to persist its join. A
+    /// daemon whose join failed is restarted.
     func stopped(_ machine: Machine, _ reason: String) {
         if reason.contains("the disk refused") {
             crash(machine)
@@ -96,14 +96,15 @@ extension World {
             return checker.fail(
                 "\(machine.name) stopped because of another node's duplicate: \(reason)", at: now)
         }
-        // The original stopped because the duplicate had run longer. Act as the operator: stop the
-        // duplicate, and restart the original.
+        // The original daemon stopped because its duplicate had run longer. Simulate the operator's
+        // fix: stop the duplicate, and restart the original.
         crash(machine)
         restart(machine, after: span(.seconds(1), .seconds(4)))
         if isCopyAround { end(duplicateNode) }
     }
 
-    /// Stops a duplicate's daemon for good; its containers end with its lease or a purge.
+    /// Stops a duplicate node's daemon for good; its containers run until its lease ends or the
+    /// machine is purged.
     func end(_ copy: Machine) {
         noteWaiting(for: copy)
         copy.isEnded = true
@@ -148,8 +149,8 @@ extension World {
                 }
             if mayHold { clients.jobs[number].mayWaitForCopy = true }
         }
-        // Dependents of tasks that wait for the duplicate may wait too. One pass is enough, since
-        // parents precede their dependents.
+        // If a task may be blocked by the duplicate node's claim, so may its dependents. One pass
+        // is enough, since parents precede their dependents.
         for number in clients.jobs.indices
         where clients.jobs[number].spec.dependencies.contains(where: {
             job(of: $0.parent)?.mayWaitForCopy == true
@@ -160,8 +161,8 @@ extension World {
 
     /// Whether a node may hold a claim on a task, judging by the task's status on that node.
     ///
-    /// The lock may have granted a claim that the status does not show yet. This is possible for a
-    /// task that has no node or an evicted one, and for an ended task that the lock has not closed.
+    /// The lock may have granted a claim that the status does not show yet. This is possible if the
+    /// status shows no holder, an evicted holder, or an outcome that the lock has not committed.
     package static func mayHold(_ status: TaskStatus, _ node: NodeID, evicted: Set<NodeID>) -> Bool
     {
         if status.state.isTerminal { return status.isUnconfirmed }

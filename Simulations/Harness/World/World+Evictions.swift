@@ -24,7 +24,8 @@ extension World {
 
     /// Records an eviction that the lock has committed.
     ///
-    /// From now on, tasks that wait for this node may run twice, which the operator accepts.
+    /// From now on, the node's tasks with `--on-partition wait` may run twice; an operator who
+    /// evicts a node accepts that risk.
     func noteEviction(_ node: NodeID) {
         guard let machine = machines.first(where: { $0.key.id == node }), !machine.isEvicted
         else { return }
@@ -37,8 +38,8 @@ extension World {
         queue.insert(.relief(.replace(machine.index)), at: now + span(.seconds(1), .seconds(20)))
     }
 
-    /// Whether a container may overlap another attempt: its node is evicted and its policy is
-    /// `wait`.
+    /// Whether a container may overlap another attempt, because its node is evicted and its task
+    /// has `--on-partition wait`.
     func isGivenUp(_ id: ContainerID, on machine: Machine) -> Bool {
         machine.isEvicted && !machine.isBound(id)
     }
@@ -62,8 +63,8 @@ extension World {
         machine.hasLeft = false
         lastWipe = now
         for number in clients.jobs.indices where clients.jobs[number].isCancelRequested {
-            // Cancel unfinished tasks again: the wiped node may have been the only one to know of
-            // the cancel.
+            // Repeat the cancel if the task is unfinished, since only the wiped node may have known
+            // of it.
             guard checker.outcome(of: clients.jobs[number].id) == nil else { continue }
             clients.jobs[number].isCancelSettled = false
             queue.insert(.client(.cancel(number)), at: now + 1_000_000_000)

@@ -3,7 +3,7 @@ import NodeInspection
 
 /// Checks that a node announces a full disk at once, and that the warning clears in the end.
 extension World {
-    /// Checks that a node advertises a full disk right after its machine's report.
+    /// Checks that a node tells its peers about a full disk as soon as its driver reports it.
     func checkAdvertisedDisk(of machine: Machine) {
         guard machine.disk.isFull, machine.frozenUntil <= now,
             machine.node?.advertisesFailingDisk == false

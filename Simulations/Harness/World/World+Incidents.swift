@@ -15,7 +15,8 @@ enum Relief {
     case calm
     /// An operator removes a stopped duplicate's containers.
     case purge(Int, instance: UInt64)
-    /// An operator rejoins the machine of an evicted or departed node as a new node.
+    /// An operator joins a machine to the cluster as a new node, after its old node left or was
+    /// evicted.
     case replace(Int)
     /// An operator upgrades a daemon that still runs the older version.
     case upgrade(Int)
@@ -45,7 +46,7 @@ extension World {
         }
     }
 
-    /// The relative frequency of each kind of fault; unlisted kinds are continuous.
+    /// The relative frequency of each kind of fault; kinds that act continuously are not listed.
     private static let weights: [FaultKind: Int] = [
         .clog: 3, .partition: 4, .oneway: 3, .reset: 3, .crash: 6, .reboot: 3, .freeze: 4,
         .pause: 2, .slowdisk: 2, .fulldisk: 1, .vanish: 1, .wipe: 1,
@@ -125,7 +126,7 @@ extension World {
         cut(from: group, to: others, until: end)
     }
 
-    /// A machine and most others can't reach each other for a while.
+    /// Partitions a machine from most other machines for a while.
     func isolate(_ machine: Machine) {
         let others = machines.indices.filter {
             $0 != machine.index && random.incidents.happens(0.7)
@@ -200,9 +201,8 @@ extension World {
 
     /// Whether one more machine may be down or frozen.
     ///
-    /// With `isStorm`, all machines may be. Otherwise a majority stays up. The lock needs a
-    /// majority to grant an absent holder's tasks to other nodes, which is what tests the lease
-    /// rules.
+    /// With `isStorm`, there is no limit. Otherwise a majority stays up, so that the lock can grant
+    /// an absent holder's tasks to other nodes; those grants test the lease rules.
     func mayBeAbsent(_ machine: Machine) -> Bool {
         guard machine.node != nil else { return false }
         let absent = machines.count { other in

@@ -18,7 +18,8 @@ extension World {
         return true
     }
 
-    /// Handles a completed leave, and checks that the node had no unfinished task's only copy.
+    /// Records that a node has left, and checks that it did not hold the only copy of an unfinished
+    /// task.
     func left(_ machine: Machine, asked: Int64) {
         trace.note("\(machine.name) has left", at: now)
         machine.hasLeft = true

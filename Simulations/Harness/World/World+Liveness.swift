@@ -7,7 +7,8 @@ import Raft
 
 /// The liveness phase: faults end for a majority, then for all, and the cluster must converge.
 extension World {
-    /// Repairs a majority and requires it to converge; then repairs the rest.
+    /// Repairs a majority of the machines and checks that they converge, then repairs the other
+    /// machines.
     func runLivenessPhase() {
         guard checker.violation == nil else { return }
         absentees = drawAbsentees()
@@ -110,9 +111,10 @@ extension World {
         return chosen
     }
 
-    /// How long to wait for a voter change in progress to reach the disks, in nanoseconds.
+    /// How long to wait until a pending change of voters is on disk, in nanoseconds.
     ///
-    /// No node detects the absent machines within this time, so they cause no further change yet.
+    /// The wait is too short for any node to detect the absent machines, so their absence cannot
+    /// trigger another change of voters meanwhile.
     private static let changeMax: Int64 = 2_000_000_000
 
     /// Whether the machines that are up form a majority of every voter set that any of them knows.

@@ -16,7 +16,8 @@ extension World {
             && areVotersSeated
     }
 
-    /// Whether the voter set is complete and known to all its voters, so that one may be lost.
+    /// Whether the lock has its full number of voters and each of them knows the voter set, so that
+    /// it is safe to lose a voter.
     private var areVotersSeated: Bool {
         let wanted = VoterChoice.voterCount(among: machines.count)
         let known = machines.map { ($0.key.id, $0.node?.lockVoterSets ?? []) }
@@ -39,8 +40,8 @@ extension World {
     /// Wipes a machine's disk, and gives it a new node key.
     func lose(_ machine: Machine) {
         let old = machine.key.id
-        // Plan to `forget` the node unless it has left. Always forget an older-version node, or
-        // peers that missed its leave would keep new features disabled.
+        // Plan to `forget` the node unless it has left. A node with an older version is forgotten
+        // even then, since peers that missed its leave would otherwise keep new features disabled.
         if !machine.hasLeft || machine.isOlder { lostNodes.append(old) }
         lastLoss = now
         machine.disk.wipe()

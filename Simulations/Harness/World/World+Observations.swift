@@ -44,8 +44,8 @@ extension World {
             checkRanks(of: task, on: machine)
             if !isStudy, ranks.owners[task] == nil { checkChange(of: task, on: machine) }
         case .stageEnded(let stage, let id, _):
-            // Check that a daemon times each stage of an attempt once, or sums would count it
-            // twice.
+            // Check that a daemon reports the duration of each stage of an attempt only once;
+            // otherwise totals would count the stage twice.
             if !isStudy,
                 machine.stageInstances[stage, default: [:]].updateValue(
                     machine.instance, forKey: id)
@@ -124,7 +124,8 @@ extension World {
         }
     }
 
-    /// Checks that an acknowledged task is not deleted before it ends, nor rewritten afterwards.
+    /// Checks that a node does not delete an acknowledged task's record before the task ends, nor
+    /// write a record that it has collected.
     func checkRecords(_ writes: [DurableWrite], by machine: Machine) {
         guard !isStudy else { return }
         for write in writes {

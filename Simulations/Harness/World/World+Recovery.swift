@@ -6,8 +6,8 @@ import ProtocolInspection
 
 /// Simulates the permanent loss of most voters, after which an operator forces a new quorum.
 ///
-/// The new lock is rebuilt from the task table alone. So the simulation destroys the voters only at
-/// a moment when the other nodes have all their data. Every invariant must then still hold.
+/// The new lock is rebuilt from the task table alone. So the simulation destroys the voters only
+/// when all of the voters' data is also on other nodes. Every invariant must then still hold.
 extension World {
     /// The interval between checks for a safe moment to lose the quorum, in nanoseconds.
     private static let lookInterval: Int64 = 100_000_000
@@ -41,7 +41,8 @@ extension World {
         queue.insert(.client(.recoverLock), at: now + 1_000_000_000)
     }
 
-    /// Whether all task tables are equal, and show every task that the lock has closed as ended.
+    /// Whether all nodes' task tables are equal, and every task closed in the lock is marked as
+    /// ended in them.
     private var isEverythingShared: Bool {
         guard let node = machines[0].node,
             arrayChecker.allClosed(satisfy: { node.hasEnded($0) || checker.isCollected($0) })

@@ -25,9 +25,10 @@ package struct RunReport: Sendable {
 }
 
 extension World {
-    /// Runs the scenario: formation, safety phase with faults, liveness phase without.
+    /// Runs a scenario: forms the cluster, then runs the safety phase and the liveness phase.
     ///
-    /// `sink` takes a line for every event and effect; slow, for single runs.
+    /// `sink` receives a trace line for every event and effect. Tracing is slow, so use it only for
+    /// single runs.
     package static func run(
         _ scenario: Scenario, sink: ((String) -> Void)? = nil
     ) -> RunReport {

@@ -94,8 +94,8 @@ extension World {
         if !job.disks.isEmpty, job.disks.allSatisfy({ isAway($0) }) { return true }
         if isExcusedByParent(job) { return true }
         guard !absentees.isEmpty else { return false }
-        // Excuse a task with the `wait` policy, which may be stuck on an absent node. The last case
-        // below excuses an unacknowledged task whose client retries only on an absent node.
+        // Excuse a task with `--on-partition wait`, which may be stuck on an absent node. The final
+        // `return` excuses an unacknowledged task if its client retries only on an absent node.
         if job.spec.onPartition == .wait { return true }
         if let count = job.spec.ranks?.count,
             count > RankWorkload.nodeCount(for: job.spec, among: present.count)

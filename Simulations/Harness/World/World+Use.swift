@@ -57,7 +57,8 @@ extension World {
         displaceOne(of: busy, using: use.memoryBytes, on: machine)
     }
 
-    /// Kills a busy program to free memory for another container, in one attempt out of four.
+    /// Kills a busy program to free memory for another container; only one attempt in four is
+    /// eligible.
     private func displaceOne(of busy: [ContainerID], using bytes: UInt64, on machine: Machine) {
         let hasNamed = machine.runtime.ids.contains {
             machine.runtime[$0]?.phase == .running && !busy.contains($0)
@@ -103,10 +104,10 @@ extension World {
         checker.fail("\(machine.name) took \(id) while its tasks use all its CPU", at: now)
     }
 
-    /// Checks slow start, which limits how many unmeasured tasks without resource limits a node
-    /// runs.
+    /// Checks slow start, which caps a node's running tasks that specify no resources and are not
+    /// yet measured.
     ///
-    /// The limit is one per core, plus two for each earlier task of the same program or array.
+    /// The cap is one task per core, plus two for each earlier task of the same program or array.
     func checkSlowStart(of spec: TaskSpec, _ id: ContainerID, on machine: Machine) {
         if spec.isPreemptible { machine.use.hadPreemptible = true }
         guard machine.use.instance == machine.instance, spec.unnamedLimits == .all,

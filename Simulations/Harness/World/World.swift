@@ -105,7 +105,8 @@ package final class World {
     var log = StudyLog()
     /// Nodes that were lost with their disk.
     var lostNodes: [NodeID] = []
-    /// When a disk was last lost or rolled back, or a node was asked to leave or be evicted.
+    /// The last time that a disk was lost or rolled back, or that a node's leave or eviction was
+    /// requested.
     var lastWipe: Int64?
     /// When data was last lost through a wiped or rolled-back disk.
     var lastLoss: Int64 = .min
@@ -287,8 +288,8 @@ package final class World {
         queue.insert(.wake(machine.index), at: due)
     }
 
-    /// Checks that a node moves its deadline forward once it is due; otherwise a real daemon would
-    /// busy-loop.
+    /// Checks that a node advances `nextDeadline` after handling a due deadline; otherwise a real
+    /// daemon would busy-loop.
     private func checkSpin(_ machine: Machine, _ event: NodeEvent, _ deadline: Instant?) {
         guard case .deadlineReached = event, let deadline,
             deadline <= machine.clock.local(at: now)

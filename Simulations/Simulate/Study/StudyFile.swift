@@ -178,7 +178,8 @@ struct StudyFile {
         }
     }
 
-    /// Validates a value without variables right away, so that the error names its line.
+    /// Validates a parameter's value during parsing, so that an error can give its line number;
+    /// values with `$` variables are skipped.
     private static func check(_ name: String, _ value: String, _ node: StudyNode) throws {
         guard !value.contains("$") else { return }
         var study = FairnessStudy()

@@ -7,7 +7,8 @@ struct StudyNode {
     /// The key path, such as `plots[2].y`; empty for the root.
     let subject: String
     private let node: Node
-    /// The line number of this YAML node's key; a list or mapping starts on the next line.
+    /// The line number of this YAML node's key, which is one line above the node itself if the node
+    /// is a list or mapping.
     private let keyLine: Int?
 
     /// Parses a file's text into its root node.

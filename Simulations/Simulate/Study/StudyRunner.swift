@@ -39,7 +39,8 @@ struct StudyRunner {
         let behaviour = StudyTrial.behaviour
         let store = try StudyStore(
             path: folder.appendingPathComponent(StudyRunner.fileName).relativePath)
-        // Combinations share one run if they differ only in a variable that their policy ignores.
+        // Parameter combinations share one run if they differ only in a variable that their policy
+        // ignores.
         var cells: [String: [Int]] = [:]
         var records: [(cell: Int, record: StudyRecord)] = []
         var missing: [StudyTrial] = []

@@ -4,19 +4,21 @@ import Messaging
 import Model
 import Table
 
-/// Finds why stopping a task now would lose work: its checkpoint cannot be stored or copied.
+/// Finds the reasons why a task's checkpoint cannot be stored or copied, in which case stopping the
+/// task would lose work.
 struct CheckpointObstacles {
     let table: TaskTable
     let membership: Membership
 
-    /// The checkpoint failures that keep a drain from moving a task.
+    /// The causes of checkpoint failure that keep a drain from moving a task.
     ///
-    /// Other failures are the program's fault, or clear up when it exits.
+    /// The remaining causes are the program's own fault, or disappear when the program exits.
     private static let causes: Set<CheckpointFailure.Cause> = [
         .noSpace, .tooLarge, .failed, .timedOut, .notCopied,
     ]
 
-    /// Why the attempt's last checkpoint is not on two disks, or why its next one would not be.
+    /// Why the attempt's last checkpoint did not reach two disks, or why its next checkpoint would
+    /// not; `nil` if there is no obstacle.
     func obstacle(for allocation: Allocation) -> CheckpointFailure? {
         guard allocation.spec.checkpoint != nil, allocation.phase == .running else { return nil }
         let attempt = allocation.claim.rank?.attempt ?? allocation.id.token

@@ -53,9 +53,11 @@ package struct Drain: Sendable {
     /// Each try stalls the lock, so `lateTransferInterval` applies after `transfersMax` tries.
     private static let transferInterval: Duration = .seconds(2)
     private static let lateTransferInterval: Duration = .seconds(60)
-    /// How many leadership transfers a drain tries before finishing with this node still leader.
+    /// How often a draining node tries to transfer the lock's leadership; after that, it finishes
+    /// the drain as leader.
     private static let transfersMax = 5
-    /// How long after the deadline to retry checkpoints before reporting the drain as stalled.
+    /// How long past its deadline a drain keeps retrying failed checkpoints before it is reported
+    /// as stalled.
     static let saveTimeMax: Duration = .seconds(30)
     private static let saveRetryInterval: Duration = .seconds(5)
 
@@ -70,9 +72,10 @@ package struct Drain: Sendable {
     /// The drain in progress, if any.
     private var current: NodeDrain?
     private var deadline: Instant?
-    /// When the tasks still running at the drain's deadline were told to stop.
+    /// When the node told its remaining tasks to stop, after the drain's deadline had passed.
     private var moveTime: Instant?
-    /// Tasks left running past the deadline, because their checkpoints would be lost.
+    /// The tasks that keep running past the drain's deadline, because stopping them would lose
+    /// their checkpoints.
     private var unsaved: [(id: ContainerID, failure: CheckpointFailure)] = []
     private var nextSave = Instant.zero
     private var handover = Handover.waiting(until: .zero)
@@ -172,7 +175,8 @@ package struct Drain: Sendable {
             + moved.map { .end($0, because: .drained) }
     }
 
-    /// Retries failed checkpoints that block the drain, up to `saveTimeMax` past its deadline.
+    /// Retries the failed checkpoints that block the drain, until `saveTimeMax` after the drain's
+    /// deadline.
     ///
     /// After that, only periodic checkpoints are taken.
     private mutating func retrySaves(_ context: Context) -> [Action] {
@@ -212,7 +216,10 @@ package struct Drain: Sendable {
         return actions + [.timer(.lifecycle(.drain), due: context.now + .milliseconds(1))]
     }
 
-    /// Ends a round of file copies, and repeats it while unfinished tasks' files lack a copy.
+    /// Finishes one round of copying this node's trees to peers, then schedules another round or
+    /// hands over the task table.
+    ///
+    /// Rounds repeat for as long as an unfinished task's files are only on this node.
     private mutating func finishCopies(_ context: Context) -> [Action] {
         let unshared = context.membership.isLastMember ? [] : context.trees.unshared
         uncopiedCount = unshared.count
@@ -243,7 +250,8 @@ package struct Drain: Sendable {
 
     // MARK: Queries
 
-    /// Whether stopping the program would end its task as lost, and the drain is not forced.
+    /// Whether the drain must let a program keep running, because stopping it would end its task as
+    /// lost; always false for a forced drain.
     private func isUnmovable(_ allocation: Allocation) -> Bool {
         guard current?.isForced != true, !mutation.isOn(.movesLastAttempts) else { return false }
         return allocation.mayBeRunning && allocation.endCause == nil
@@ -265,7 +273,8 @@ package struct Drain: Sendable {
         !unsaved.isEmpty && moveTime.map { now - $0 >= Drain.saveTimeMax } == true
     }
 
-    /// Why claims still block the drain: running tasks, no quorum or pending results; else `nil`.
+    /// What the drain must wait for before this node is free of claims: running tasks, a lock
+    /// quorum or uncommitted results; `nil` if nothing.
     private func claimsStep(_ context: Context) -> DrainReport.Step? {
         if mutation.isOn(.drainsWithoutWaiting) { return nil }
         if context.supervisor.hasLiveContainers { return .tasks }

@@ -2,10 +2,10 @@ package import Gossip
 package import Messaging
 package import Model
 
-/// Persists this node's drain state, and applies commands to it one at a time.
+/// Persists this node's drain state, and applies drain commands one at a time.
 ///
-/// A command is answered once its effect is on disk. Claiming stops before a drain is written, and
-/// restarts only after a resume is written, so a crash in between is safe.
+/// A command is answered once its effect is on disk. The node stops claiming before it writes a
+/// drain, and claims again only after it has written a resume, so a crash in between is safe.
 package struct DrainStore: Sendable {
     /// The client or peer that waits for a command's reply.
     package enum Asker: Hashable, Sendable {
@@ -18,7 +18,8 @@ package struct DrainStore: Sendable {
     private static let key: [UInt8] = [17]
     /// How many commands may wait for the disk.
     private static let waitingMax = 64
-    /// How many applied peer commands are remembered, so a late retry can't undo a newer one.
+    /// How many drain commands from peers are remembered once applied, so that a late retry of an
+    /// old command can't undo a newer command.
     private static let appliedMax = 256
 
     private let name: String
@@ -29,7 +30,8 @@ package struct DrainStore: Sendable {
     private var writing: (drain: NodeDrain?, asker: Asker)?
     private var waiting: [(command: DrainCommand, asker: Asker)] = []
     private var applied: [Asker] = []
-    /// The requesters whose commands are done and who still need a report.
+    /// The clients and peers whose drain commands have finished, but who have not yet been sent a
+    /// report.
     private var done: [Asker] = []
 
     init(_ configuration: some AdminSettings, restored: DurableImage) {
@@ -38,7 +40,8 @@ package struct DrainStore: Sendable {
         saved = mutation.isOn(.forgetsDrain) ? nil : DrainStore.drain(in: restored)
     }
 
-    /// Reads the saved drain; an unreadable row still keeps the node from taking work.
+    /// Reads the drain state from disk; a row that cannot be decoded counts as a drain, so that the
+    /// node takes no work.
     package static func drain(in image: DurableImage) -> NodeDrain? {
         image.value(of: key, in: .identity).map { (try? NodeDrain(decoding: $0)) ?? NodeDrain() }
     }
@@ -75,7 +78,8 @@ package struct DrainStore: Sendable {
         return []
     }
 
-    /// Handles the result of the write; a failure leaves the state unchanged.
+    /// Handles the result of writing the drain state to disk; after a failure, the previous state
+    /// stays in effect.
     package mutating func written(failure: String?) -> [Action] {
         guard let (drain, asker) = writing.take() else { return [] }
         if let failure {
@@ -155,9 +159,10 @@ extension DrainStore.Asker {
 }
 
 extension NodeMetadata {
-    /// This metadata with a drain added, and details dropped to fit the size limit.
+    /// A copy of this metadata that announces `drain`; optional details are dropped until it fits
+    /// the size limit.
     ///
-    /// Clearing `isEligible` frees enough bytes for a minimal drain.
+    /// Clearing `isEligible` frees enough bytes for a drain without any details.
     package func advertising(_ drain: NodeDrain?) -> NodeMetadata {
         guard let drain else { return self }
         var metadata = self

@@ -1,6 +1,6 @@
 /// The unmodified records of a file in the Standard Workload Format.
 ///
-/// Each line is a job of 18 numbers, of which -1 means unknown. Comments begin with `;`, and those
+/// Each line describes a job with 18 numbers; -1 means unknown. Comments begin with `;`, and those
 /// of the form `; Name: value` describe the machine.
 ///
 /// Source: Chapin et al., "Benchmarks and Standards for the Evaluation of Parallel Job Schedulers"

@@ -11,7 +11,7 @@ struct SWFReplay {
     private let node: Resources
     private let wideJobs: WideJobs
 
-    /// Converts a part of a log.
+    /// Converts the selected part of an SWF workload log into jobs that `nodes` can run.
     ///
     /// - Throws: A `StudyError` when the part is too large for a study.
     init(_ log: SWFLog, part: TracePart, nodes: [Resources], wideJobs: WideJobs) throws(StudyError)

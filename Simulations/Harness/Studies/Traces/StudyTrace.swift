@@ -1,11 +1,12 @@
 package import Model
 
-/// A recorded workload, parsed from text.
+/// A recorded workload, parsed from the Standard Workload Format (`SWFLog`), CSV or Sparrow's
+/// format.
 ///
-/// Besides the Standard Workload Format (`SWFLog`), two formats are supported. CSV has an optional
-/// header and one task per line, `submit,cpu,memory,duration,user`: seconds, cores, bytes (or with
-/// K, M, G, T), seconds, a name. Sparrow's has one job per line, `submit n mean t1 … tn`: seconds,
-/// task count, mean seconds, seconds per task. Empty lines and lines that begin with `#` are
+/// CSV has an optional header and one task per line: `submit,cpu,memory,duration,user`. `cpu` is in
+/// cores, `memory` is in bytes (or has a suffix K, M, G or T), and `user` is a name. Sparrow's
+/// format has one job per line, `submit n mean t1 … tn`, for `n` tasks with their mean and
+/// individual durations. Times are in seconds. Empty lines and lines that begin with `#` are
 /// skipped.
 package struct StudyTrace: Sendable {
     /// One line of the trace: tasks that are submitted together.

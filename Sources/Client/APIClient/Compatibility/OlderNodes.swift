@@ -19,7 +19,8 @@ extension ServerError {
         ReleasedError.unknownRequestField(name).isSaid(by: message)
     }
 
-    /// The feature that the node is too old for, if it rejected a submission's field.
+    /// If an older node rejected a field of a submission, a phrase for what that node cannot do,
+    /// such as "use data sets".
     var lackedFeature: String? {
         if ReleasedError.unknownField("delete").isSaid(by: message) { return "apply --delete" }
         if ReleasedError.unknownField("index_argument").isSaid(by: message) {
@@ -34,10 +35,12 @@ extension ServerError {
         return lacksArrays ? "run arrays or dependencies" : nil
     }
 
-    /// The spec to retry if an older node rejected a `local…` field: `spec` minus the newest ones.
+    /// The spec to resubmit after an older node rejected an unknown `local…` field: `spec` without
+    /// its most recently introduced `local…` fields.
     func acceptable(insteadOf spec: SpecView) -> SpecView? {
         var older = spec
-        // Each rejection drops the fields of one more release: 0.6.0, 0.5.0, then 0.4.0.
+        // Each time the node rejects the spec, drop the fields added by one more release: 0.6.0,
+        // then 0.5.0, then 0.4.0.
         (older.localCommit, older.localChanges) = (nil, nil)
         if older == spec { (older.localFolder, older.localOptions) = (nil, nil) }
         if older == spec {
@@ -52,12 +55,14 @@ extension ServerError {
 }
 
 extension Connection {
-    /// What to say when the node is too old to do something, such as `transfer files`.
+    /// The upgrade advice shown when the node is too old for `action`, a phrase such as "transfer
+    /// files".
     package func upgradeAdvice(for action: String) -> String {
         "the node at \(name) runs a version that cannot \(action); upgrade the daemon on every node"
     }
 
-    /// Calls a newer route; if the daemon lacks it, the error says that it cannot do `action`.
+    /// Calls an API route that older nodes lack; on such a node, throws an error saying that the
+    /// node is too old for `action`.
     func call<Answer: Decodable>(
         _ method: HTTPMethod, _ path: String, _ body: (any Encodable & Sendable)? = nil,
         timeout: Duration = answerWait, to action: String

@@ -9,9 +9,9 @@ package enum CertificateProbe {
     /// The timeout for connecting and the handshake.
     private static let patience: TimeAmount = .seconds(10)
 
-    /// The certificate in DER, and its fingerprint.
+    /// Fetches the server's certificate in DER, and its fingerprint.
     ///
-    /// - Throws: `Unreachable` if no TLS server answers there.
+    /// - Throws: `Unreachable` if no TLS server answers at `host` and `port`.
     package static func look(
         at host: String, port: Int, name: String
     ) async throws -> (der: [UInt8], fingerprint: CertificateFingerprint) {

@@ -21,10 +21,13 @@ extension Connection {
         }
     }
 
-    /// Sends one request per task, concurrently, so that canceling one task does not start the
-    /// next.
+    /// Sends one request for each named task.
     ///
-    /// - Throws: A single task's error; with several tasks, prints each error and exits with 1.
+    /// The requests run concurrently; otherwise, canceling one task could let the next start before
+    /// it is canceled too.
+    ///
+    /// - Throws: The request's error if there is only one task. With several tasks, each error is
+    ///   printed and the client exits with 1.
     package func askOfEach(
         _ names: [String], _ ask: @escaping @Sendable (String) async throws -> Void
     ) async throws {

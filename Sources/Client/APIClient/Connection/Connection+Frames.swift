@@ -4,11 +4,11 @@ import NIOCore
 import NIOHTTP1
 
 extension Connection {
-    /// Reads a response of JSON lines, no faster than `take` handles them.
+    /// Reads a response with one JSON frame per line, no faster than `take` handles the frames.
     ///
-    /// `take` gets all frames that arrived together; none for a keep-alive.
+    /// `take` gets all frames that arrived together, or an empty array for a keep-alive.
     ///
-    /// - Returns: The first value that `take` returns; `nil` if the response ends first.
+    /// - Returns: The first non-`nil` value that `take` returns; `nil` if the response ends first.
     /// - Throws: `Unreachable` when the connection breaks.
     func readFrames<Frame: Decodable, Value>(
         _ path: String, method: HTTPMethod = .GET, _ request: (any Encodable & Sendable)? = nil,

@@ -12,7 +12,8 @@ package struct Connection: Sendable {
     }
 
     private var target: Target
-    /// The failover state; it gets each request's outcome, even when pinned to one node.
+    /// The failover state; every request's outcome is reported to it, even if this connection is
+    /// pinned to one node.
     private let route: NodeRoute?
 
     /// The largest response that is buffered whole, in bytes.
@@ -66,7 +67,8 @@ package struct Connection: Sendable {
         return try await route.endpoint()
     }
 
-    /// A copy that never fails over, for a session that only the current node knows.
+    /// A copy of this connection that never fails over; use it for state that only the current node
+    /// has, such as an exec session.
     package func pinned() async throws -> Connection {
         var pinned = self
         pinned.target = .one(try await open())
@@ -152,7 +154,8 @@ package struct Connection: Sendable {
         }
     }
 
-    /// A copy of this connection that retries through outages for at least the tasks' patience.
+    /// A copy of this connection that keeps retrying during an outage for at least the longest
+    /// patience of `tasks`.
     package func following(_ tasks: [TaskView]) -> Connection {
         var patient = self
         patient.patience = tasks.compactMap(\.patienceSeconds).map { .seconds($0) }

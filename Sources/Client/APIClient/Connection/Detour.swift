@@ -26,7 +26,8 @@ struct Detour: Sendable {
         return String(text.dropFirst(heading.count))
     }
 
-    /// Saves the failover node; errors are ignored, since they only slow later commands.
+    /// Saves which node the command failed over to; a failure to save is ignored, since it only
+    /// makes later commands slower.
     func remember(_ node: String) {
         guard let file else { return }
         try? FileManager.default.createDirectory(

@@ -9,9 +9,9 @@ import NIOPosix
 import NIOSSL
 import Splice
 
-/// The transport to one node's API: its socket, ssh or TCP.
+/// The transport to one node's API: a Unix socket, ssh or TCP.
 ///
-/// The node's token is kept here, so it is sent to no other node.
+/// Each endpoint holds its own node's token, so a token is never sent to another node.
 package struct Endpoint: Sendable {
     /// The node's display name.
     package let name: String
@@ -21,10 +21,12 @@ package struct Endpoint: Sendable {
     /// The node's token and TLS trust; `nil` if neither is needed.
     private var login: Login?
 
-    /// The most retries on a Unix socket with a full listen queue; nothing was sent yet.
+    /// How often to retry connecting to a Unix socket whose listen queue is full; retrying is safe,
+    /// since nothing has been sent.
     static let busyRetriesMax = 250
     static let busyPause: Duration = .milliseconds(20)
-    /// The retry delay on a head job's socket while the daemon restarts; retries last a minute.
+    /// The delay between retries of a request on a head job's socket while the daemon restarts;
+    /// retrying stops after a minute.
     private static let restartPause: Duration = .milliseconds(240)
 
     /// Parses a node's name: `unix:PATH`, `ssh://HOST` or `HOST:PORT`.
@@ -126,7 +128,8 @@ package struct Endpoint: Sendable {
         return [ENOENT, ECONNREFUSED].contains(code) || isCut && request.method == .GET
     }
 
-    /// Splices a local connection on `loop` to an upgraded request for `path`.
+    /// Sends an HTTP upgrade request for `path`, and splices the upgraded connection to `local`,
+    /// whose event loop is `loop`.
     ///
     /// - Throws: `ForwardUpgrade.Refused` or `Unreachable`.
     func upgrade(_ path: String, joining local: SpliceEnd, on loop: any EventLoop) async throws {

@@ -23,7 +23,8 @@ enum HTTPClients {
     /// How long a node may take to accept a connection.
     static let connectWaitMax: TimeAmount = .seconds(5)
 
-    /// The cached client for a node, which verifies its certificate unless `trust` is `nil`.
+    /// The cached HTTP client for a node; it verifies the node's certificate unless `trust` is
+    /// `nil`.
     ///
     /// `silenceMax` is the idle timeout of pending reads. Requests beyond `connectionCountMax`, by
     /// default 8, wait for a free connection.

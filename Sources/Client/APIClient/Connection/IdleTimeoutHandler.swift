@@ -9,7 +9,8 @@ final class IdleTimeoutHandler: ChannelDuplexHandler, @unchecked Sendable {
     typealias InboundIn = ByteBuffer
     typealias OutboundIn = ByteBuffer
 
-    /// The timer ticks per timeout; a suspension of the client counts as at most one tick.
+    /// The number of timer ticks that make up the timeout; however long the client is suspended,
+    /// that counts as at most one tick.
     static let partCount = 6
 
     private let part: TimeAmount

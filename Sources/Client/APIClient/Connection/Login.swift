@@ -10,7 +10,8 @@ package struct Login: Codable, Sendable {
     var token: String
     /// The node's certificate as pinned at login, in DER; `nil` when CAs are trusted.
     var certificate: Data?
-    /// The CAs trusted instead of a pinned certificate: a PEM file, or empty for the system's.
+    /// The path of a PEM file with the CAs to trust instead of a pinned certificate; an empty path
+    /// selects the system's CAs.
     var authorities: String?
 
     /// Makes a login that trusts either a pinned certificate or certificate authorities.
@@ -97,7 +98,7 @@ package struct LoginStore: Sendable {
         encoder.outputFormatting = [.prettyPrinted, .sortedKeys]
         let bytes = Array(try encoder.encode(logins))
         let temporary = "\(file).\(getpid())"
-        // Remove a stale file of a killed process with the same PID.
+        // Remove any temporary file left by a killed process that had the same PID.
         unlink(temporary)
         defer { unlink(temporary) }
         guard let draft = Descriptor(path: temporary, O_WRONLY | O_CREAT | O_EXCL),

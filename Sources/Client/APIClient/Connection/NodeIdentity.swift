@@ -21,7 +21,8 @@ struct NodeIdentity: Sendable {
         isEvicted = health?.findings.contains { $0.code == "not_member" } ?? false
     }
 
-    /// Why a command can't fail over from the node of `earlier` to this one; `nil` if it can.
+    /// Why a command can't fail over to this node from its previous node, `earlier`; `nil` if it
+    /// can.
     func difference(from earlier: NodeIdentity) -> String? {
         if members.isDisjoint(with: earlier.members) { return "it belongs to another cluster" }
         guard user != earlier.user else { return nil }

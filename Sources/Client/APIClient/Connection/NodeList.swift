@@ -4,9 +4,11 @@ import Model
 
 /// The nodes that a command may use, in order of preference.
 package enum NodeList {
-    /// The nodes in `--node` or `MAGPIE_NODE`, or else the local node and the saved cluster's.
+    /// The endpoints listed in `--node` or `MAGPIE_NODE`; by default, the local node and the nodes
+    /// of the `SavedCluster`.
     ///
-    /// - Throws: `InvalidInput` if a name is invalid, or has no login.
+    /// - Throws: `InvalidInput` if a node's name is invalid, or if a node that needs a login has
+    ///   none.
     package static func endpoints(_ wanted: String?, login: Login?, _ environment: [String: String])
         throws
         -> [Endpoint]

@@ -1,9 +1,10 @@
 import Console
 import Synchronization
 
-/// Keeps a command on one node of its list, and fails over when that node stops answering.
+/// Sends a command's requests to one node of the node list, and fails over when that node stops
+/// answering.
 ///
-/// It retries no request: only the caller knows whether that is safe.
+/// It never retries a request, since only the caller knows whether a retry is safe.
 final class NodeRoute: Sendable {
     private struct State {
         var current: NodeSearch.Found?
@@ -20,12 +21,13 @@ final class NodeRoute: Sendable {
     private let detour: Detour?
     private let state = Mutex(State())
 
-    /// The routes by node list, shared so that a process logs in only once.
+    /// One route per node list, shared within the process so that it needs only one ssh login.
     private static let shared = Mutex<[[String]: NodeRoute]>([:])
 
-    /// How long after its last reply a node is used without a new check that it still answers.
+    /// For this long after a node's last reply, the client uses the node without probing it again.
     private static let answerAgeMax: Duration = .seconds(40)
-    /// How long after a failover the new node may lag behind the previous one.
+    /// For this long after a failover, the client allows for the new node not yet knowing the
+    /// command's task.
     private static let catchUpTimeMax: Duration = .seconds(10)
     /// The delay before retrying a failed ssh login to a host.
     private static let loginPause: Duration = .seconds(2)

@@ -21,9 +21,11 @@ struct NodeSearch {
     /// Why nodes cannot be used, by name.
     private(set) var failures: [String: Unreachable] = [:]
 
-    /// The delay before the next node is probed: longer than most logins, yet short.
+    /// How long a probe may go unanswered before the next node is probed too; short, but enough for
+    /// most ssh logins.
     private static let headStart: Duration = .seconds(1)
-    /// How long only the current node is probed, so that a short stall causes no failover.
+    /// How long the client probes only its current node before it tries others, so that a short
+    /// stall causes no failover.
     private static let ownHeadStart: Duration = .seconds(5)
 
     init(among endpoints: [Endpoint], after earlier: Found?) {
@@ -32,7 +34,8 @@ struct NodeSearch {
 
     /// Returns the first node that answers.
     ///
-    /// ssh prompts for one host at a time, and only at startup, before a task may need stdin.
+    /// ssh may prompt for only one host at a time, and only when the command starts, since later a
+    /// task may be reading stdin.
     mutating func run() async -> Found? {
         while !untried.isEmpty {
             if untried.count > 1 || earlier != nil, let found = await race() { return found }
@@ -46,7 +49,9 @@ struct NodeSearch {
         return nil
     }
 
-    /// Probes nodes without ssh prompts; if one needs a prompt, stops and queues that node first.
+    /// Probes nodes with ssh prompts disabled.
+    ///
+    /// If a node needs a prompt, probing stops and that node moves to the front of the queue.
     private mutating func race() async -> Found? {
         await withTaskGroup(of: Event.self) { group in
             defer { group.cancelAll() }

@@ -24,9 +24,11 @@ package struct Outage {
         guard noteFailure() < limit else { throw failure }
     }
 
-    /// Retries a request while its node is unavailable or, with `whileBusy`, overloaded.
+    /// Retries a request while its node is unavailable, and also while it is overloaded if
+    /// `whileBusy` is set.
     ///
-    /// `onDelay` is called once, after `silentMax`. `start` sets when the outage began.
+    /// `onDelay` is called once, when the outage has lasted `silentMax`. `start` is when the outage
+    /// began.
     package static func outlast<Value>(
         upTo limit: Duration = lengthMax, from start: Duration? = nil, whileBusy: Bool = false,
         onDelay: () -> Void = {}, _ request: () async throws -> Value

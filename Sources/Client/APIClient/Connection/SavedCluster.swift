@@ -4,7 +4,8 @@ import Glibc
 import OperatingSystem
 import Secrets
 
-/// The nodes of the cluster that `client cluster up` made: one a line, as `--node` takes them.
+/// The saved node list of the cluster that `client cluster up` created: one node per line, in the
+/// syntax of `--node`.
 package struct SavedCluster: Sendable {
     /// The path of the list.
     package let file: String

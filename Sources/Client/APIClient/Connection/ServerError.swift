@@ -26,7 +26,8 @@ package struct ServerError: WordedError {
 }
 
 extension ClientFailure {
-    /// This error as a node's refusal, which proves that the request had no effect; else `nil`.
+    /// The node's refusal, if that caused this error; a refusal proves that the request had no
+    /// effect.
     package var refusal: ServerError? { source as? ServerError }
 }
 

@@ -25,7 +25,8 @@ final class ForwardUpgrade: ChannelInboundHandler, RemovableChannelHandler,
     private var outcome: EventLoopPromise<Void>?
     private var refusal: Refused?
 
-    /// How many bytes are read of the node's error response to a refused upgrade.
+    /// The maximum number of bytes read from the node's error response when it refuses the HTTP
+    /// upgrade.
     private static let refusalSizeBytesMax = 64 << 10
 
     private init(local: SpliceEnd, outcome: EventLoopPromise<Void>) {
@@ -114,7 +115,8 @@ extension Connection {
         }
     }
 
-    /// Throws early if connections to the task's port are bound to fail, with the same error.
+    /// Tests whether a task's port can be forwarded, and throws the error that a real connection
+    /// would get.
     package func checkForwarding(to port: UInt16, of task: String) async throws {
         do {
             _ = try await askNewRoute(for: "forward ports") {
@@ -130,7 +132,8 @@ extension Connection {
         do {
             try await ask(.GET, APIPaths.forward("0", port: 1))
         } catch let error as ServerError {
-            // A node that supports forwarding rejects only the GET method, not the path.
+            // This GET always fails, but only a node without port forwarding reports an unknown
+            // path.
             if error.isUnknownPath { throw InvalidInput(upgradeAdvice(for: "forward ports")) }
         }
     }

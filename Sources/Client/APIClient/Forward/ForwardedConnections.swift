@@ -3,7 +3,8 @@ import ControlAPI
 import NIOCore
 import Synchronization
 
-/// The local connections of a `PortForwarder`, and the attempt to which new ones go.
+/// Tracks a `PortForwarder`'s local connections, and which attempt new connections are forwarded
+/// to.
 final class ForwardedConnections: Sendable {
     /// One attempt of the task whose ports are forwarded.
     struct Attempt: Sendable {
@@ -16,7 +17,8 @@ final class ForwardedConnections: Sendable {
     private enum Phase: Equatable {
         case waiting
         case joined(attempt: Int)
-        /// The task has closed its sending side, and all of its bytes are in the kernel.
+        /// The task has closed its sending side, and all that it sent has been written to the local
+        /// socket.
         case delivered
     }
 
@@ -65,7 +67,8 @@ final class ForwardedConnections: Sendable {
 
     // MARK: Connections
 
-    /// Keeps a connection until it closes; `false` if there are too many.
+    /// Tracks a connection until it closes; returns `false` if too many connections are already
+    /// open.
     func add(_ channel: any NIOCore.Channel) -> Bool {
         let id = ObjectIdentifier(channel)
         let isAdded = state.withLock { state in
@@ -84,7 +87,8 @@ final class ForwardedConnections: Sendable {
     func noteJoin(of channel: any NIOCore.Channel, to attempt: Attempt) {
         state.withLock { state in
             let id = ObjectIdentifier(channel)
-            // The node picks the attempt, which may be newer than the one the client knew.
+            // The node chooses which attempt to connect to, and may have chosen a newer one than
+            // `attempt`.
             let number = max(attempt.number, state.latest?.number ?? 0)
             if state.open[id]?.phase == .waiting {
                 state.open[id]?.phase = .joined(attempt: number)

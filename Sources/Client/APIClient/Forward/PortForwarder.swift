@@ -6,7 +6,8 @@ import NIOPosix
 import OperatingSystem
 import Splice
 
-/// Listens on loopback, and forwards each connection to a task, on any node, once it runs.
+/// Listens on loopback ports, and forwards each connection to a task once the task is running,
+/// whichever node runs it.
 package final class PortForwarder: Sendable {
     private let node: Connection
     private let rank: Int?
@@ -28,10 +29,12 @@ package final class PortForwarder: Sendable {
 
     // MARK: Listening
 
-    /// Opens the local ports, on which connections wait until `follow` finds the task running.
+    /// Opens the local ports, which stay open until the process ends.
     ///
-    /// - Returns: The mappings with the ports that were chosen. They stay open until the process ends.
-    /// - Throws: `InvalidInput` with the cause when a port cannot be had.
+    /// Incoming connections wait until `follow` finds the task running.
+    ///
+    /// - Returns: The mappings, with the local ports that were chosen.
+    /// - Throws: `InvalidInput` with the cause if a port cannot be opened.
     package func listen(on mappings: [PortMapping]) async throws -> [PortMapping] {
         var opened: [PortMapping] = []
         for var mapping in mappings {
@@ -115,7 +118,7 @@ package final class PortForwarder: Sendable {
 
     // MARK: The task
 
-    /// Tracks where the task runs, and returns it once it has ended.
+    /// Keeps track of where the task runs, and returns the task's final state once it has ended.
     ///
     /// - Throws: The node's error after a long outage, or `CancellationError`.
     package func follow(_ first: TaskView, isNew: Bool) async throws -> TaskView {
@@ -134,7 +137,8 @@ package final class PortForwarder: Sendable {
         return task
     }
 
-    /// After the task's end, lets connections deliver its remaining data, then closes all.
+    /// Once the task has ended, waits for the connections to deliver the remaining data, and then
+    /// closes them.
     package func finish() async {
         connections.noteWait()
         let deadline = ContinuousClock.now + Self.drainTimeMax

@@ -39,8 +39,8 @@ extension Connection {
     package func prepare(image: String, _ policy: PullPolicy) async throws {
         guard policy != .never, let name = ImageName(image) else { return }
         let lookup = try await lookUp(name)
-        // Skip the pull if the image exists, or if the node is too old to look it up; that node's
-        // error says how to pull.
+        // Skip the pull if the image exists, or if the node is too old to look up images. If an old
+        // node lacks the image, its own error tells the user how to pull.
         if policy == .missing, lookup == nil || lookup?.digest != nil { return }
         do {
             _ = try await pull(PullRequest(reference: image), of: name, lookup)

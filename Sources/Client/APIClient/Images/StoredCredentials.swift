@@ -5,10 +5,10 @@ import Glibc
 import Model
 import OperatingSystem
 
-/// Finds what `podman login` or `docker login` has stored for one registry.
+/// Finds the credentials that `podman login` or `docker login` has stored for one registry.
 ///
-/// Only that registry's entry leaves this machine. A file or a helper that cannot be used is
-/// reported and passed over, since the image may be public.
+/// Credentials for other registries never leave this machine. An unusable auth file or credential
+/// helper is reported and skipped, since the image may be public.
 ///
 /// Source: containers-auth.json(5); docker's credential helper protocol.
 struct StoredCredentials {

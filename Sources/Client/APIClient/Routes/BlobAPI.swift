@@ -42,7 +42,8 @@ package struct BlobAPI: Sendable {
         }
     }
 
-    /// Why the cluster cannot give a task its submitter's paths and home; `nil` if it can.
+    /// Why the cluster cannot run a task with the same paths and home folder as on the submitter's
+    /// machine; `nil` if it can.
     package func homeRefusal() async throws -> String? {
         do {
             try await probe(software: nil, home: true)
@@ -78,7 +79,8 @@ package struct BlobAPI: Sendable {
     /// Whether to use the batch routes: true until the node turns out to lack them.
     package var takesBatches: Bool { olderNodes.all.withLock { !$0.contains(connection.name) } }
 
-    /// Stores one blob, or several whose total size is within the limit for one blob.
+    /// Uploads blobs to the node; their total size must not exceed the maximum size of a single
+    /// blob.
     package func put(_ blobs: [BlobBatch.Blob]) async throws {
         if blobs.count > 1, takesBatches {
             let body = ByteBuffer(bytes: blobs.flatMap { BlobBatch.header(of: $0) + $0.bytes })
@@ -92,10 +94,11 @@ package struct BlobAPI: Sendable {
         for blob in blobs { try await put(blob.bytes, as: blob.digest) }
     }
 
-    /// Reads up to `BlobBatch.countMax` unverified blobs in order, resuming after disconnects.
+    /// Downloads up to `BlobBatch.countMax` blobs in order without verifying them, and resumes
+    /// after disconnects.
     ///
-    /// `take` gets no bytes for an unreadable blob; call `blob(_:)` to wait for it or get the
-    /// error.
+    /// An unreadable blob is passed to `take` as empty; call `blob(_:)` to wait for that blob or
+    /// get its error.
     package func read(_ blobs: [TreeBlob], take: ([UInt8]) async throws -> Void) async throws {
         var rest = blobs[...]
         while !rest.isEmpty {
@@ -240,7 +243,8 @@ package struct BlobAPI: Sendable {
     }
 }
 
-/// Runs blocking work on a thread of its own, so that the requests it waits for can proceed.
+/// Runs blocking `work` on a dedicated thread, so that it cannot stall the async requests that it
+/// waits for.
 package func onThread<Value: Sendable>(_ work: @escaping @Sendable () throws -> Value) async throws
     -> Value
 {

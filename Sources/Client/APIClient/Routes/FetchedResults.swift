@@ -2,16 +2,19 @@ import ControlAPI
 package import Model
 import NIOHTTP1
 
-/// Reports a task's fully downloaded results to the cluster, which then need not keep them.
+/// Tells the cluster which of a task's results are fully downloaded, so that nodes need not keep
+/// them.
 ///
-/// A failed report only makes nodes keep the results longer, so it is neither retried nor shown.
+/// If a report fails, nodes merely keep the results longer, so the failure is neither retried nor
+/// shown.
 package struct FetchedResults: Sendable {
     private let task: String
     private let connection: Connection
     private var trees: [BlobDigest] = []
     private var chunks: [Int] = []
     private var lastReport = ContinuousClock.now
-    /// The task that sends the latest report, after all earlier ones; downloads don't wait for it.
+    /// The background `Task` that sends the latest report of fetched results, once all earlier
+    /// reports are sent; downloads don't wait for it.
     private var sending: Task<Void, Never>?
 
     /// How long an array's downloaded results are batched before they are reported.
@@ -31,13 +34,15 @@ package struct FetchedResults: Sendable {
         trees.count == FetchedRequest.countMax || .now - lastReport >= Self.interval
     }
 
-    /// Notes a result for the next report, with the number of its chunk or rank.
+    /// Queues a downloaded result to be reported to the node as fetched; `chunk` is its chunk or
+    /// rank number.
     package mutating func add(_ tree: BlobDigest, chunk: Int?) {
         trees.append(tree)
         if let chunk { chunks.append(chunk) }
     }
 
-    /// Reports downloaded results in the background, if `isSynced` confirms they are on disk.
+    /// Tells the node in the background which results were downloaded, if `isSynced` confirms that
+    /// they are on the local disk.
     package mutating func send(after isSynced: @escaping @Sendable () async -> Bool) {
         let request = FetchedRequest(trees: trees.map(\.description), chunks: chunks)
         (trees, chunks, lastReport) = ([], [], .now)

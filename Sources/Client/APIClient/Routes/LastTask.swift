@@ -1,7 +1,8 @@
 import Console
 import ControlAPI
 
-/// Resolves `@last`: the latest task from this project, or else from this machine.
+/// Resolves `@last` to the latest task submitted from this project, or else to the latest submitted
+/// from this machine.
 enum LastTask {
     /// How many projects are remembered.
     private static let countMax = 64

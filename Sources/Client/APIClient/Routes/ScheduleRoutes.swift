@@ -4,7 +4,8 @@ import Model
 import NIOHTTP1
 
 extension Connection {
-    /// Has the node validate a cron expression, a time zone, and the cluster's schedule support.
+    /// Asks the node to check that a cron expression and a time zone are valid, and that the
+    /// cluster supports schedules.
     package func check(cron: String, zone: String) async throws {
         let path = Self.path(APIPaths.cron, [("cron", cron), ("time_zone", zone)])
         let _: [String] = try await call(.GET, path, to: "run schedules")

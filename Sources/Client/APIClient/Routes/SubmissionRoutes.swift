@@ -3,7 +3,9 @@ package import ControlAPI
 package import Model
 import NIOHTTP1
 
-// The routes that submit tasks; each retries until a node answers, which the task's ID makes safe.
+// The API calls that submit tasks.
+//
+// Each retries until a node answers. A retry is safe because it carries the same task ID.
 extension Connection {
     /// Submits a task; after a missed reply, retries for up to `absenceMax`.
     package func submit(_ request: SubmitRequest, absenceMax: Duration = Outage.lengthMax)

@@ -4,7 +4,8 @@ package import Model
 import NIOHTTP1
 
 extension Connection {
-    /// Maps the matching tasks in `window` through `keep`, and counts the matches outside it.
+    /// Lists the matching tasks within `window`, each converted by `keep`, and counts the matching
+    /// tasks outside `window`.
     package func tasks<Item>(
         in states: [RunState] = [], _ filter: TaskFilter, submitter: String? = nil,
         window: TaskWindow,

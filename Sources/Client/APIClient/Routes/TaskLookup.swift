@@ -5,9 +5,10 @@ import Model
 extension Connection {
     /// Finds a task by ID, partial ID or name.
     ///
-    /// The order is: long partial ID, name, short partial ID. If several tasks have the name, the
-    /// newest is used, with a notice; the role `user` gets its own tasks first. With `orScript`, an
-    /// unfinished task's script name matches too.
+    /// `word` is tried as a long partial ID, then as a name, then as a short partial ID. If several
+    /// tasks have the name, the newest is used, with a notice; for a caller with the role `user`,
+    /// its own tasks take precedence. With `orScript`, an unfinished task's script name matches
+    /// too.
     package func findTask(_ word: String, orScript: Bool = false) async throws -> TaskView {
         let idOrName = try Self.expanded(word)
         var failure = Connection.noTask(idOrName)
@@ -36,9 +37,10 @@ extension Connection {
         return try await task(named.id)
     }
 
-    /// The full or partial ID of the task that a command is about to stop, signal or enter.
+    /// Resolves `word` to the full or partial ID of a task that is about to be stopped, signaled or
+    /// exec'd into.
     ///
-    /// Resolves like `findTask`, but throws if the word also names another unfinished task.
+    /// It works like `findTask`, but throws if `word` also matches another unfinished task.
     package func onlyTask(_ word: String) async throws -> String {
         let idOrName = try Self.expanded(word)
         guard TaskID(idOrName) == nil else { return idOrName }
@@ -71,12 +73,15 @@ extension Connection {
         return id
     }
 
-    /// Whether a word can be a partial ID; other text in a URL might hit another route.
+    /// Whether `word` has the form of a full or partial task ID.
+    ///
+    /// Any other text is unsafe in a URL, where it might match another API route.
     static func isID(_ word: String) -> Bool {
         !word.isEmpty && word.allSatisfy { $0.isHexDigit || $0 == "-" } || MemberID(word) != nil
     }
 
-    /// Whether a word is a partial ID too long to collide with a name such as `A` or `42`.
+    /// Whether `word` is a partial task ID that is long enough not to be confused with a short task
+    /// name such as `A` or `42`.
     private static func isLongID(_ word: String) -> Bool {
         isID(word) && (MemberID(word)?.array ?? word).count >= longIDLengthMin
     }
@@ -93,7 +98,8 @@ extension Connection {
 
     /// Resolves a word like `NAME_17` to an array member's ID.
     ///
-    /// If the array is a retry without that index, the arrays that it retries are searched.
+    /// If array `NAME` is a retry that does not include that index, the earlier arrays that it is a
+    /// retry of are searched.
     private func memberID(named word: String) async throws -> String? {
         let fields = word.fields(separatedBy: "_")
         let name = fields.dropLast().joined(separator: "_")

@@ -72,7 +72,8 @@ extension Connection {
         return try await call(.GET, "\(APIPaths.members(id))?\(query)")
     }
 
-    /// Snapshots the current files of a task or rank, or the kept files of an attempt.
+    /// Snapshots the current files of a task or rank or, with `attempt`, that attempt's kept
+    /// folder.
     package func snapshot(of id: String, rank: Int?, attempt: Int? = nil, below path: String?)
         async throws -> TreeView
     {
@@ -121,7 +122,8 @@ extension Connection {
         }
     }
 
-    /// Calls `take` on each change of a task until its end is confirmed; survives node restarts.
+    /// Calls `take` on each change of a task until its outcome is confirmed; reconnects if the node
+    /// restarts.
     package func watch(_ id: String, _ take: (TaskView) throws -> Void) async throws {
         while true {
             let body = try await Outage.outlast {

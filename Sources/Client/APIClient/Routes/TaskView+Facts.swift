@@ -21,7 +21,9 @@ extension TaskView {
     /// The task's outputs: one entry for each rank, if it has ranks.
     package var allOutputs: [OutputsView] { (ranks?.map(\.outputs) ?? [outputs]).compactMap { $0 } }
 
-    /// Refuses a rank that the task lacks; a node of an earlier version would ignore it.
+    /// Throws if the task has no rank `number`.
+    ///
+    /// The client checks this because an older node would ignore the rank.
     package func check(rank number: Int?) throws(InvalidInput) {
         guard let number else { return }
         guard let ranks else {

@@ -69,9 +69,10 @@ package struct TaskWaiter {
         ends[id] = end
     }
 
-    /// The first task's long-poll timeout, kept short so that no other task's end is missed.
+    /// The timeout in seconds for long-polling the first of `tasks`.
     ///
-    /// It is at most half of the time for which the other tasks are retained.
+    /// It is at most half of the other tasks' shortest retention time, so that none of them ends
+    /// and is collected during the poll.
     static func waitSeconds(for tasks: [TaskView]) -> Int {
         let shortest = tasks.dropFirst().compactMap(\.retainSeconds).min()
         return shortest.map { max(1, Int(min($0 / 2, Double(waitSecondsMax)))) } ?? waitSecondsMax

@@ -2,10 +2,11 @@ import Foundation
 import Glibc
 import OperatingSystem
 
-/// Acts as `SSH_ASKPASS`, and kills an ssh that prompts for a password that nobody can enter.
+/// The `SSH_ASKPASS` helper that kills ssh if it prompts for a password when nobody can answer.
 ///
-/// A jump host's ssh inherits environment variables, but not `BatchMode`. Without an answer ssh
-/// sends an empty password three times, and hosts ban users who fail often.
+/// `BatchMode` is not enough, since a jump host's ssh inherits only environment variables. If left
+/// unanswered, ssh sends an empty password three times, and hosts ban users after repeated
+/// failures.
 package enum Askpass {
     /// The prefix with which an unanswerable prompt is written to ssh's standard error.
     static let mark = "ssh could not ask:"
@@ -29,7 +30,8 @@ package enum Askpass {
         return variables["SSH_ASKPASS"] ?? usualPrograms.first(where: Files.isExecutable)
     }
 
-    /// Makes this program ssh's askpass; with `passesOn`, prompts go on to the user's program.
+    /// Sets the client as ssh's `SSH_ASKPASS` helper; with `passesOn`, the client forwards prompts
+    /// to the user's own helper.
     static func install(in ssh: inout Invocation, passesOn: Bool) {
         var variables = ProcessInfo.processInfo.environment
         // Use the /proc link if an upgrade has deleted this executable.
@@ -56,7 +58,8 @@ package enum Askpass {
         guard !keyQuestions.contains(where: question.hasPrefix) else { return 1 }
         // `SSH_ASKPASS_PROMPT=none` marks a notice that needs no answer: "Confirm user presence".
         let isNotice = variables["SSH_ASKPASS_PROMPT"] == "none"
-        // Write to the outer ssh's stderr: a `ProxyCommand` may discard its own.
+        // Write to the stderr of the ssh that the client started, since the stderr of a
+        // `ProxyCommand` may be discarded.
         let errors = variables[processVariable].flatMap {
             Descriptor(path: "/proc/\($0)/fd/2", O_WRONLY | O_APPEND | O_NONBLOCK)
         }

@@ -21,7 +21,7 @@ package enum Gateway: Hashable, Sendable {
         self = found
     }
 
-    /// What `ssh -G` prints for a host, by the settings' names in lower case.
+    /// The ssh settings that `ssh -G` prints for a host, keyed by their lowercase names.
     package static func settings(of host: SSHHost) -> [String: String] {
         let result = try? ProgramResult(
             of: SSHPrompts.never.ssh(to: host, running: "true", flags: ["-G"]),

@@ -2,14 +2,15 @@ import OperatingSystem
 
 /// Kills ssh's child processes if the login does not finish, even if the client is killed.
 ///
-/// ssh leaves them behind. A jump host's ssh would stay at its prompt, and send what is typed next
-/// as the password.
+/// ssh does not kill them itself. An orphaned ssh to a jump host would stay at its prompt, and send
+/// whatever the user types next as the password.
 final class ProxyWatcher {
     private let ssh: Child
     private var shell: (child: Child, input: Descriptor)?
     private var watched: [Substring] = []
 
-    /// The script that kills ssh's children; it uses SIGALRM, so that an ssh restores the terminal.
+    /// The script that kills ssh's child processes; it sends SIGALRM, so that a child that is
+    /// itself an ssh restores the terminal.
     private static let script =
         #"while read -r line; do ids=$line; done; [ -z "$ids" ] || kill -ALRM $ids"#
     private static let processCountMax = 64

@@ -14,7 +14,7 @@ struct RefusedLogins {
         let end: ContinuousClock.Instant
     }
 
-    /// The recent refusals; at most two for each node of the command's list.
+    /// The recently refused logins; at most two for each node in the command's node list.
     private var entries: [Place: Entry] = [:]
     private var gateways: [SSHHost: Gateway?] = [:]
     private let findGateway: @Sendable (SSHHost) -> Gateway?

@@ -38,7 +38,9 @@ package enum SSHBridge {
             .flatMap(\.closeFuture).get()
     }
 
-    /// The local daemon's socket; remote nodes are ignored, since they could loop back here.
+    /// The path of the local daemon's socket.
+    ///
+    /// Remote entries in `MAGPIE_NODE` are ignored, since they could lead back to this host.
     private static var socket: String {
         let environment = ProcessInfo.processInfo.environment
         let chosen = NodeList.names(in: environment["MAGPIE_NODE"] ?? "")

@@ -19,7 +19,9 @@ struct SSHFailure: Error {
     private static let linesShownMax = 3
     /// The maximum number of retries after a busy sshd drops a login.
     private static let busyRetriesMax = 5
-    /// The retry limit when a proxy closes silently; low, since that could also be a refused login.
+    /// How often to retry when an ssh proxy closes the connection without a message.
+    ///
+    /// The limit is low, since the cause may be a refused login.
     private static let doubtfulRetriesMax = 2
 
     var refusal: SSHRefusal? { code == Self.ownCode ? SSHRefusal(said: said) : nil }

@@ -10,7 +10,7 @@ package struct SSHHost: Hashable, Sendable, CustomStringConvertible {
 
     /// The login name; `nil` leaves it to ssh's configuration.
     let user: String?
-    /// A name, an alias of ssh's configuration, or an address without brackets.
+    /// A host name, a `Host` alias from ssh's configuration, or an IP address without brackets.
     package let host: String
     /// The ssh port; `nil` leaves it to ssh's configuration.
     package let port: UInt16?

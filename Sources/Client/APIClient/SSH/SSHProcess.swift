@@ -20,7 +20,8 @@ final class SSHProcess: Sendable {
 
     /// The timeout of a login that can't prompt at the terminal.
     private static let loginTimeMax: Duration = .seconds(30)
-    /// How long a login runs before ssh's messages, such as "touch your key", are shown.
+    /// If a login takes longer than this, ssh's messages, such as "touch your key", are shown to
+    /// the user.
     private static let quietTime: Duration = .seconds(3)
     /// How often a login checks its timeout and ssh's child processes.
     private static let lookInterval: Duration = .milliseconds(20)
@@ -30,7 +31,8 @@ final class SSHProcess: Sendable {
     private static let reapTimeMax: Duration = .milliseconds(100)
     /// The maximum number of bytes that login scripts may print.
     private static let chatterSizeBytesMax = 1 << 20
-    /// How much of the login scripts' output, and of ssh's messages, is kept for an error.
+    /// How many trailing bytes of the login scripts' output, and of ssh's messages, are kept to
+    /// quote in an error.
     private static let tailSizeBytesMax = 2 << 10
 
     /// The ssh processes to stop and reap at exit: in a container, nothing else may reap them.
@@ -93,7 +95,8 @@ final class SSHProcess: Sendable {
             guard let part = errors.read() else { break }
             said = (said + part).suffix(Self.tailSizeBytesMax)
         }
-        // EOF on stderr need not mean exit: a wrapper of ssh may have closed it.
+        // EOF on stderr does not prove that ssh has exited: a wrapper around ssh may have closed
+        // stderr.
         if isReady { _ = ssh.hasEnded(waits: true) }
         stop()
         let code = ssh.wait().code

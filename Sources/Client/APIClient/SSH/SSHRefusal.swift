@@ -8,12 +8,15 @@ package struct SSHRefusal: WordedError {
     /// Whether a jump host refused the login.
     package let isByGateway: Bool
 
-    /// ssh's messages for a refused login; "please try again" is not final, so is omitted.
+    /// The messages by which ssh reports a refused login.
+    ///
+    /// "please try again" is not listed, since the login may still succeed.
     private static let signs = [
         Askpass.mark, "Permission denied (", "Host key verification failed",
         "Too many authentication failures",
     ]
-    /// What ssh says when a proxy ends before the host has answered.
+    /// Fragments of the errors that ssh prints when a proxy closes the connection before the host
+    /// has answered.
     private static let hangUps = ["_exchange_identification", "closed by UNKNOWN port 65535"]
     private static let linesShownMax = 2
 

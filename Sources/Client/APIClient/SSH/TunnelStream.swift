@@ -12,7 +12,7 @@ final class TunnelStream: ChannelDuplexHandler {
     typealias OutboundIn = ByteBuffer
     typealias OutboundOut = HTTP2Frame.FramePayload
 
-    /// The headers in which the bridge says why it cannot reach its daemon, percent-encoded.
+    /// The HTTP/2 headers whose percent-encoded values say why the bridge cannot reach its daemon.
     static let causeHeader = "magpie-cause"
     static let remedyHeader = "magpie-remedy"
 
@@ -26,7 +26,8 @@ final class TunnelStream: ChannelDuplexHandler {
 
     init(onHeaders: @escaping (HPACKHeaders, TunnelStream) -> Void) { self.onHeaders = onHeaders }
 
-    /// Makes one end of a tunnel out of a channel, on its event loop.
+    /// Sets up HTTP/2 on `channel`, making it one end of a tunnel; call this on the channel's event
+    /// loop.
     static func multiplex(
         _ channel: any Channel, as mode: NIOHTTP2Handler.ParserMode,
         accept: @escaping @Sendable (any Channel) throws -> Void

@@ -19,7 +19,9 @@ package struct ChunkFeed {
         self.array = array
     }
 
-    /// Passes chunks to `handle` as they end; if it throws, the next call repeats them.
+    /// Passes an array's chunks to `handle` as they end.
+    ///
+    /// If `handle` throws, the next call to `follow` delivers the same chunks again.
     ///
     /// - Returns: The array once it has ended.
     package mutating func follow(

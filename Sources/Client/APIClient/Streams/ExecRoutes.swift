@@ -5,11 +5,12 @@ import Foundation
 import NIOHTTP1
 
 extension Connection {
-    /// Runs a program in the task that a user named, with this process's input and output.
+    /// Runs a program inside the task that the user specified, attached to this process's standard
+    /// input and output.
     ///
     /// The connection must be `pinned`.
     ///
-    /// - Throws: `ClientExit` with the program's code.
+    /// - Throws: `ClientExit` with the program's exit code.
     package func exec(
         _ request: ExecRequest, in task: String, rank: Int? = nil, _ terminal: Terminal?
     ) async throws {

@@ -10,8 +10,8 @@ import OperatingSystem
 
 /// Forwards standard input to a task or exec session, and resumes after a lost connection.
 ///
-/// One chunk is in flight at a time. The program's node replies when it can take more, with the
-/// offset that it has accepted, so that nothing is lost or duplicated.
+/// One block of input is in flight at a time. The program's node replies when it is ready for more.
+/// The reply gives the offset reached, so that nothing is lost or duplicated.
 package final class InputForwarder: @unchecked Sendable {
     /// The destination of the input.
     package enum Receiver: Sendable {
@@ -60,7 +60,8 @@ package final class InputForwarder: @unchecked Sendable {
         lock.withLock { self.tasks = tasks }
     }
 
-    /// Stops forwarding after the program exits; notes lost input if `task`'s stdin closed early.
+    /// Stops forwarding once the program has exited; if the task's stdin was closed early, records
+    /// that input was lost.
     package func end(of task: TaskView? = nil) {
         let tasks = lock.withLock {
             if task?.has(.inputClosed) == true { pending.lose(AttemptFact.inputClosed.rawValue) }
@@ -79,15 +80,15 @@ package final class InputForwarder: @unchecked Sendable {
         }
     }
 
-    /// Keeps an attach session to a task's input open until the task has ended.
+    /// Stays attached to a task's standard input, reconnecting as needed, until the task has ended.
     private func holdExecSession(to task: String) async {
         while !Task.isCancelled {
             do {
                 let node = try await connection.pinned()
                 _ = try await node.readFrames("\(APIPaths.task(task))/attach", method: .POST) {
                     (frames: [ExecSessionFrame]) -> Never? in
-                    // An exit frame doesn't show that the task is alive: it may report an
-                    // unreachable node.
+                    // Don't count an exit frame as a sign of life from the task, since the frame
+                    // may only report that the task's node is unreachable.
                     if !frames.contains(where: { $0.exitCode != nil }) { heard() }
                     for frame in frames {
                         guard let id = frame.call else { continue }
@@ -98,7 +99,8 @@ package final class InputForwarder: @unchecked Sendable {
                     return nil
                 }
             } catch let error as ServerError where error.code == .conflict {
-                // The task is queued or ended, or its node lost the input; check which.
+                // A conflict means that the task is queued or has ended, or that its node lost the
+                // task's standard input. Find out which.
                 if await isOver(task, error) { return }
             } catch {
                 // The node is unreachable; the reader of the task's output reports that.

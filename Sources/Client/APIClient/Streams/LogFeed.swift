@@ -4,7 +4,7 @@ package import Model
 
 /// Which part of a task's output is asked for.
 package struct LogSelection {
-    /// The number of last lines to show, and the attempt to read.
+    /// How many lines to show from the end of the log (`tail`), and which attempt's log to read.
     package var tail, attempt: UInt32?
     /// The rank whose output is read.
     package var rank: Int?
@@ -14,7 +14,8 @@ package struct LogSelection {
     package var hasTimes = false
     /// The time range of the output.
     package var since, until: WallTime?
-    /// Whether the node may shorten lines with `BriefLine`; nodes up to 0.5.0 ignore it.
+    /// Whether the node may shorten lines with `BriefLine`; versions up to 0.5.0 ignore this
+    /// option.
     var isBrief = false
 
     /// Selects everything.
@@ -53,12 +54,13 @@ package struct LogFeed {
     private let selection: LogSelection
     private(set) var cursor: String?
     private var absence = NodeAbsence()
-    /// The start of the wait for output: the last frame received, or the last disconnect.
+    /// When the last log frame arrived or the connection last broke, whichever is later.
     private var lastOutput = WakingClock.now
     private var isGapTold = false
     private(set) var hasGap = false
 
-    /// The timeout for an ended task's output: long enough to declare a lost node dead.
+    /// How long to keep retrying when an ended task's output is unavailable; long enough for a lost
+    /// node to be declared dead.
     private static let outputAbsenceMax: Duration = .seconds(20)
 
     /// Prepares to read from the task with this whole ID.
@@ -119,7 +121,8 @@ package struct LogFeed {
         }
     }
 
-    /// Checks whether the task has ended while its output is unavailable; `nil` means retry.
+    /// After reading a task's output has failed with `error`, checks whether the task has ended;
+    /// `nil` means that the read should be retried.
     private mutating func ending(without error: ServerError) async throws -> Ending? {
         guard selection.attempt == nil, error.isPassing || error.code == .notFound else {
             throw error
