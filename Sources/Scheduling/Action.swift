@@ -29,7 +29,8 @@ package enum Action: TargetAction {
 
     // Actions for other scheduling components.
     case scheduler(Scheduler.Event)
-    /// Delay claims of an array's new chunks if this node lacks the data, less the time `waited`.
+    /// Delay claiming an array's new chunks if this node lacks their data; `waited` is deducted
+    /// from the delay.
     indirect case yieldToData(of: TaskID, [TaskID], waited: Duration)
     /// Have the scheduler look at its candidates again.
     case wakeScheduler

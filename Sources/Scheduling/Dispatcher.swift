@@ -177,7 +177,8 @@ package struct Dispatcher: Sendable {
         for task in tasks { scheduler.handle(.yielded(task, until: end), at: now) }
     }
 
-    /// Keeps delaying each task that a node holding its data will probably claim soon enough.
+    /// Extends this node's delay for each task that will probably start soon enough on a node that
+    /// has its data.
     package mutating func reviewDataWaits(
         _ table: TaskTable, _ membership: Membership, _ content: ContentService, wall: WallTime,
         at now: Instant

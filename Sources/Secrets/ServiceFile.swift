@@ -10,7 +10,7 @@ package struct ServiceFile: Sendable {
     /// The file's variables; empty if it is missing or unreadable.
     package private(set) var variables: [String: String] = [:]
 
-    /// Reads `NAME=VALUE` lines as systemd does, and also those that begin with a shell's `export`.
+    /// Reads `NAME=VALUE` lines as systemd does, but also accepts a leading `export`.
     package init(path: String = ServiceFile.path) {
         var line = ""
         for part in Self.lines(of: path) {

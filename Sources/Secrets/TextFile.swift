@@ -3,7 +3,7 @@ import Glibc
 /// A text file that a person has saved, with any editor on any system.
 ///
 /// It reads UTF-8, UTF-16 and UTF-32, with or without a byte order mark, and lines that end in LF,
-/// CRLF or CR. It works on bytes: `String` takes CRLF for one character.
+/// CRLF or CR. Lines are split as bytes, because `String` treats CRLF as one character.
 package struct TextFile: Sendable {
     /// Why a file can't be read as text.
     package enum Failure: Error, Equatable, CustomStringConvertible {

@@ -29,7 +29,8 @@ struct ContainerWork {
 
     var lent: LentTrees { outputs.lent }
 
-    /// Called when a command is queued, so that a kill can cancel unpacking that blocks the queue.
+    /// Sees each container command as it is queued, so that a kill can cancel the unpacking that it
+    /// would otherwise wait behind.
     func willPerform(_ command: ContainerCommand, on id: ContainerID) {
         if case .create(let spec, _) = command, spec.files != nil { inputs.expect(id) }
         if command == .kill { inputs.abandon(id) }

@@ -41,7 +41,7 @@ enum DataChanges {
         return files
     }
 
-    /// A warning about data sets whose mounts hide parent tasks' files in the folder `top`.
+    /// A warning if a data set is mounted over files that parent tasks put in the folder `top`.
     static func notice(hiding top: String, by spec: TaskSpec) -> String? {
         guard let files = spec.files, !files.imports.isEmpty else { return nil }
         let work = Files.components(TaskFiles.directory)

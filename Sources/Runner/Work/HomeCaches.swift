@@ -24,7 +24,8 @@ final class HomeCaches: Sendable {
 
     private let dataDirectory: String
     private let budgetBytes: UInt64
-    /// The known sizes, by folder name; this lock also orders uses and removals.
+    /// The caches' known sizes, by folder name; the mutex also serializes acquiring and removing
+    /// caches.
     private let sizes = Mutex<[String: Size]>([:])
 
     init(dataDirectory: String, budgetBytes: UInt64?) {
@@ -39,9 +40,11 @@ final class HomeCaches: Sendable {
         Files.linkTarget("\(paths.layer)/\(linkName)")
     }
 
-    /// Finds or makes a task's persistent `~/.cache`, protected while the container's layer exists.
+    /// Finds or creates a task's persistent `~/.cache`, which is not removed while the container's
+    /// layer exists.
     ///
-    /// - Returns: `nil` if the task gets none, as with `--disk`, whose quota must cover `~/.cache`.
+    /// - Returns: `nil` if the task gets no cache, as with `--disk`, whose quota must cover
+    ///   `~/.cache`.
     func acquire(for plan: ContainerPlan, _ paths: ContainerPaths) throws(RunnerError) -> String? {
         let (spec, user) = (plan.spec, plan.account.user)
         let project = plan.home.hasHomeCache(spec) ? spec.localPaths.first : nil
@@ -71,7 +74,8 @@ final class HomeCaches: Sendable {
         }
     }
 
-    /// Makes folders in a cache for its user; other tasks may change it meanwhile, so no link is followed.
+    /// Creates nested folders in a cache, owned by `user`; follows no symlinks, since other tasks
+    /// may be changing the cache.
     static func makeFolders(_ names: ArraySlice<String>, in cache: String, for user: ProcessUser) {
         _ = names.reduce(try? Files.open(cache, O_DIRECTORY)) { parent, name in
             guard let parent else { return nil }

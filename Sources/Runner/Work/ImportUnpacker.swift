@@ -12,19 +12,23 @@ struct ImportUnpacker {
 
     /// Uploads that parent tasks left unchanged; unpacked last, and never over a result file.
     private var unchanged: [(tree: BlobDigest, files: Set<TreePath>)] = []
-    /// All paths in `unchanged`; the chunks of an array mostly have the same ones.
+    /// The uploaded paths that parent tasks left unchanged, as one set, since an array's chunks
+    /// mostly list the same paths.
     private var deferred: Set<TreePath> = []
     /// Journals and index files that a parent task deleted when it changed their data file.
     private var outdated: Set<TreePath> = []
-    /// Stale journals and indexes omitted from another parent's files or the task's own upload.
+    /// The journal and index files that were not unpacked, from a parent's outputs or the task's
+    /// own upload, because a parent task made them stale.
     private var leftOut: Set<TreePath> = []
-    /// Uploaded paths that a parent task with `--delete` deleted.
+    /// The uploaded paths that a parent task deleted under `--delete`.
     ///
-    /// `own` are those in this task's upload; `missing` are all that stay absent from its folder.
+    /// `own` has only the paths in this task's own upload. `missing` has every deleted path that
+    /// ends up absent from this task's folder.
     private var deleted: (own: Set<TreePath>, missing: Set<TreePath>) = ([], [])
     /// For each ancestor task, the paths that its descendants wrote or deleted.
     private var superseded: [TaskID: Set<TreePath>] = [:]
-    /// The paths that the parent being unpacked wrote or deleted; `nil` if it has no ancestors.
+    /// The paths written or deleted by the parent task whose results are being unpacked; `nil` if
+    /// that task has no ancestors.
     private var changed: Set<TreePath>?
     private var latestMarks: (tree: BlobDigest, marks: OutputMarks)?
 

@@ -4,7 +4,8 @@ import Model
 
 /// Finds or unpacks the layers that one task mounts.
 struct InputLayers {
-    /// An unpacking job, which reports each write's size to a callback that throws to refuse it.
+    /// A job that unpacks files; it passes each write's size to a callback, which may throw to
+    /// refuse the write.
     typealias Job = ((TreeProgress) throws -> Void) throws -> Void
 
     private let trees: UnpackedTrees
@@ -129,7 +130,8 @@ struct InputLayers {
         let kept = try layers(named: "hidden \(tree) \(parents)") { draft, _ in
             let reader = try blobs.reader(of: tree)
             try TreeManifest(root: tree, from: reader).forEachEntry(from: reader) {
-                // No overlay: an uploaded journal would appear beside a parent task's database.
+                // Copy the inputs: an overlay would show an uploaded journal beside a parent task's
+                // version of the database.
                 if let database = $0.path.database,
                     MergeHistory.exists(database, in: "\(parents)/root"),
                     !MergeHistory.exists($0.path, in: "\(parents)/root")

@@ -43,7 +43,8 @@ package final class KeptWork: Sendable {
         if folders.isKept(id) { surveys.add { [self] in report(id) } }
     }
 
-    /// Keeps and reports a folder whose files could not be stored, before the failure is reported.
+    /// Keeps a container's `/work` because its files could not be stored, and reports the kept
+    /// folder ahead of that failure.
     func keepUnstored(_ id: ContainerID) {
         folders.keep(id)
         report(id)

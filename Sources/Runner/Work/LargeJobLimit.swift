@@ -21,7 +21,8 @@ struct LargeJobLimit: Sendable {
 
         fileprivate init(_ slots: DispatchSemaphore) { self.slots = slots }
 
-        /// Waits for a slot if a job of this size needs one, until the job is canceled.
+        /// Blocks a large job until it gets a concurrency slot or is canceled; a small job needs no
+        /// slot.
         func admit(_ size: TreeProgress, isCanceled: () -> Bool = { false }) {
             guard
                 size.sizeBytes > LargeJobLimit.smallSizeBytesMax

@@ -48,7 +48,8 @@ struct MarkFinder {
         return (marks, remarks)
     }
 
-    /// Removes changed files from `same`; returns marks for inputs that were deleted or touched.
+    /// Removes the files that the task changed from `same`, and returns output marks for the inputs
+    /// that it deleted or touched.
     private func compare(
         _ same: inout [TreePath: TreeEntry], of outputs: FileTree?, hidden: [TreePath]
     ) throws -> OutputMarks {
@@ -80,7 +81,8 @@ struct MarkFinder {
         }
     }
 
-    /// Marks untouched outputs as unchanged uploads, or else as inherited from parent tasks.
+    /// Marks each output that the task did not modify as either an unchanged upload or a file
+    /// inherited from a parent task.
     ///
     /// An uploaded journal or index file counts as deleted if a parent's outputs displaced it.
     private func sort(

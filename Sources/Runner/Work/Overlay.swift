@@ -15,7 +15,7 @@ final class Overlay: Sendable {
         try self.init(layers: layers, writable: [:])
     }
 
-    /// Mounts a writable overlay on `upper`; `work` is an empty single-use folder beside it.
+    /// Mounts an overlay that writes to `upper`; `work` must be a new, empty folder beside `upper`.
     convenience init(layers: [String], upper: String, work: String) throws(RunnerError) {
         try self.init(layers: layers, writable: ["upperdir": upper, "workdir": work])
     }
@@ -23,7 +23,8 @@ final class Overlay: Sendable {
     private init(layers: [String], writable: [String: String]) throws(RunnerError) {
         var opened: [Descriptor] = []
         defer { withExtendedLifetime(opened) {} }
-        // A mount option is limited to 255 bytes, and paths may have no comma or colon.
+        // Refer to folders by descriptor, since a mount option is limited to 255 bytes and its
+        // paths must not contain a comma or colon.
         func shortPath(_ folder: String) throws(RunnerError) -> String {
             let descriptor = try Files.open(folder, O_DIRECTORY)
             opened.append(descriptor)
@@ -47,7 +48,8 @@ final class Overlay: Sendable {
 
     /// Tests, in a new temporary folder, whether an overlay can serve as `/work`; blocks.
     ///
-    /// A kernel may accept the options but ignore them, so a folder is renamed to find out.
+    /// The test renames a folder in the overlay, since a kernel may accept the mount options but
+    /// ignore them.
     static func isUsable(trialFolder folder: String) -> Bool {
         defer { Files.remove(folder) }
         for name in ["lower/old/inner", "upper", "work"] {

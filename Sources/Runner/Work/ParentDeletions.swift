@@ -1,7 +1,8 @@
 import FileTrees
 import Model
 
-/// Finds the uploaded files that parents with `--delete` deleted, so dependents don't see them.
+/// Finds the uploaded files that a parent task deleted under `--delete`, to hide them from its
+/// dependents.
 struct ParentDeletions {
     private struct Parent {
         let deleted: Set<TreePath>

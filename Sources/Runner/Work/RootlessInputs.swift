@@ -12,9 +12,10 @@ struct RootlessInputs {
 
     private static let entrySizeBytes: UInt64 = 4_096
 
-    /// Sets a task's copy limit; `nil` if its inputs are small enough to be copied whole.
+    /// Decides how many bytes of a task's inputs may be copied; `nil` if all inputs fit that limit,
+    /// so that no overlay is needed.
     init?(for spec: TaskSpec) {
-        // A chunk gets a lower limit, since an array makes many copies.
+        // A chunk gets a lower limit, since each of an array's many chunks copies the inputs.
         copySizeBytesMax = spec.chunk == nil ? 256 << 20 : 8 << 20
         let sizeBytes =
             spec.files?.inputs.map { $0.sizeBytes + $0.entryCount * Self.entrySizeBytes } ?? 0
@@ -41,7 +42,8 @@ struct RootlessInputs {
             }
         }
         guard !copied.isEmpty else { return }
-        // List each copy now: the first listing clears an overlay flag, which tar sees as a change.
+        // List each copied folder now. The first listing clears an overlayfs flag, and if a task's
+        // `tar` triggered that, it would see the folder change.
         try folder.edit { top in for name in copied { _ = size(of: "\(top)/\(name)") } }
     }
 

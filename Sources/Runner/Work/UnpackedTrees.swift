@@ -30,7 +30,8 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
     static let depthMax = 8
     /// A tree that no task has used for this long is removed.
     private static let idleTimeMax: TimeInterval = 7 * 86_400
-    /// The smallest diff layer that another may be stacked on; this keeps layer stacks shallow.
+    /// The minimum size of a diff layer that can serve as the base of another layer; this keeps
+    /// layer stacks shallow.
     private static let lastingLayerSizeBytesMin: UInt64 = 8 << 20
 
     /// The submitters' `~/.cache` folders; unused ones are removed before trees to free space.
@@ -53,7 +54,8 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
     /// The directory of unpacked trees in a data directory.
     static func directory(in dataDirectory: String) -> String { "\(dataDirectory)/unpacked" }
 
-    /// Finds the trees of earlier daemons; a `nil` budget is a quarter of the file system.
+    /// Finds the trees that earlier daemon runs unpacked; the budget defaults to a quarter of the
+    /// file system.
     init(dataDirectory: String, budgetBytes: UInt64?, homeCacheBytes: UInt64? = nil) {
         homeCaches = HomeCaches(dataDirectory: dataDirectory, budgetBytes: homeCacheBytes)
         let top = UnpackedTrees.directory(in: dataDirectory)
@@ -140,7 +142,9 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
         }
     }
 
-    /// The best base layers for a new tree, in order; none is evicted while `user` exists.
+    /// The unpacked trees that serve best as overlay base layers for a new tree, in order.
+    ///
+    /// They are not evicted while the folder `user` exists.
     func bases(for new: Record, user: WorkFolder) throws(RunnerError) -> [(
         key: String, folder: String
     )] {

@@ -99,7 +99,7 @@ struct WorkFolder: Sendable {
         try Files.write(Array(record.utf8), to: mountsFile)
     }
 
-    /// Makes folders for the task's user before it runs, and follows no link.
+    /// Creates nested folders owned by the task's user, before the task runs; follows no symlinks.
     ///
     /// - Returns: The last folder's path on the node; `nil` if something else is in the way.
     func makeFolders(_ names: [String], for plan: ContainerPlan) -> String? {
@@ -125,7 +125,8 @@ struct WorkFolder: Sendable {
 
     // MARK: While and after it runs
 
-    /// The container paths of this folder; `nil` if an older release started the container.
+    /// The paths at which the container sees this folder; `nil` if an older release started the
+    /// container.
     var names: WorkNames? {
         Files.text(namesFile).map {
             WorkNames(
@@ -206,7 +207,7 @@ struct WorkFolder: Sendable {
         }
     }
 
-    /// The overlay in the namespace of a running container's monitor.
+    /// The `/work` overlay that a running container's monitor has mounted in its own namespace.
     ///
     /// Mounting a second overlay is undefined behavior while the task changes the upper folder.
     private var mountedOverlay: Overlay? {
@@ -271,8 +272,8 @@ struct WorkFolder: Sendable {
             if let homePaths, Self.homeFolder.contains(path),
                 !homePaths.contains(where: { $0.contains(path) || $0 == path.database })
             {
-                // In the home outside `homePaths`, skip dot files (settings, caches), but keep
-                // other files for `client cp`.
+                // For paths in the home folder but not in `homePaths`, skip dot files (settings,
+                // caches), and keep the rest for `client cp`.
                 if status.kind == .folder, homePaths.contains(where: path.contains) {
                     return .descend
                 }

@@ -70,7 +70,8 @@ final class WorkFolders: @unchecked Sendable {
         }
     }
 
-    /// Moves a folder out of its layer to keep it; does nothing if a full disk fails the rename.
+    /// Moves a container's `/work` to the kept folders; does nothing if the rename fails, as on a
+    /// full disk.
     func keep(_ id: ContainerID) {
         change(id) {
             let source = ContainerPaths(id, configuration).work.directory

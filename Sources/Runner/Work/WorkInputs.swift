@@ -14,11 +14,14 @@ final class WorkInputs: Sendable {
         case node(String)
     }
 
-    /// How often this node may refuse a task before the task fails, after about two minutes.
+    /// How many times this node may refuse a task before it fails the task; that takes about two
+    /// minutes.
     ///
-    /// Refusals do not count as attempts, so a task that fits nowhere would be tried for ever.
+    /// Refusals do not count as attempts, so without this limit a task that fits nowhere would be
+    /// tried for ever.
     static let refusalsMax = 8
-    /// The most tasks whose unpacking refusals are counted; the least recently refused is dropped.
+    /// The most tasks for which this node counts how often it refused to unpack their inputs; the
+    /// least recently refused task is forgotten first.
     private static let refusedTasksMax = 4_096
     /// The disk space that a small file or a folder takes.
     private static let entrySizeBytes: UInt64 = 4_096
@@ -76,7 +79,8 @@ final class WorkInputs: Sendable {
             options.owner = owner
             options.isCanceled = { [self] in isKilled.withLock { $0[id] == true } }
             if options.isCanceled() { throw FileTreeError.canceled }
-            // Hold a `LargeJobLimit` slot only while writing: we may await a task that needs one.
+            // Hold a `LargeJobLimit` slot only while writing, since this thread may wait for
+            // another task's unpacking, which needs a slot too.
             let shared = InputLayers(
                 trees, blobs, for: folder, options: options, canStack: tryOverlay()
             ) { [self, options] in try write(quotaBytes: nil, options, $0) }

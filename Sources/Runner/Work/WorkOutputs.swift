@@ -74,7 +74,8 @@ final class WorkOutputs: Sendable {
         try checkpoint?.rollBack(from: blobs)
         let tree = try store(try folder.outputs(of: files), of: folder, unlessEmpty: true)
         var outputs = AttemptOutputs(files: tree.entryCount == 0 ? nil : tree)
-        // Ignore errors: without marks, outputs are still returned, as from an older release.
+        // Ignore errors: outputs can be returned without output marks, as older releases return
+        // them.
         let found = try? MarkFinder(folder: folder, files: files, blobs: blobs)
             .find(for: outputs.files, hidden: checkpoint?.rolledBackPaths ?? [])
         outputs.remarks = found?.1 ?? []

@@ -10,7 +10,8 @@ import Synchronization
 final class HeldExit: Sendable {
     /// The stage of its exit at which the process is held.
     enum Point {
-        /// The process keeps its files and terminal, so its children get no SIGPIPE or SIGHUP.
+        /// The exiting process still has its files and terminal open, so its children get no
+        /// SIGPIPE or SIGHUP.
         case beforeCleanup
         /// The process has released its files and is a zombie.
         case afterCleanup

@@ -9,7 +9,8 @@ struct Launch {
     private(set) var orphans: Set<pid_t> = []
     /// The processes that have started the workers.
     private(set) var launchers: Set<pid_t> = []
-    /// Whether a launcher was found, even by name alone, as a scan may miss short-lived workers.
+    /// Whether a launcher was found; its process name is enough, since a scan may miss short-lived
+    /// workers.
     private(set) var hasLauncher = false
 
     private static let variables = ["TORCHELASTIC_RUN_ID", "OMPI_COMM_WORLD_RANK", "PMI_RANK"]
@@ -19,10 +20,11 @@ struct Launch {
     /// MPICH and Intel MPI put proxies between the launcher and its workers.
     private static let proxyPrefix = "hydra_"
 
-    /// Finds a container's launchers and workers in `/proc`, ignoring `client exec`'s; blocks.
+    /// Finds a container's launcher and worker processes in `/proc`, except those that `client
+    /// exec` started; blocks.
     ///
-    /// `known` processes still count as workers: their environment is unreadable during exit or
-    /// exec, and their children would be mistaken for workers.
+    /// The workers in `known` remain workers even if their environment is unreadable, as during
+    /// exit or exec. Otherwise their children would be mistaken for workers.
     init(in paths: ContainerPaths, _ processes: ContainerProcesses, known: Set<pid_t> = []) {
         let parent = paths.parent
         let living = processes.all(of: paths).filter { $0 != parent }

@@ -73,7 +73,8 @@ struct WorkerRecord: Codable, Equatable {
         workers = living
     }
 
-    /// Records that the program outlived its launchers (such as mpirun); `others` are any new ones.
+    /// Records that the program outlived its launchers (such as mpirun); `others` are the launchers
+    /// that have started since.
     mutating func replaceLaunchers(with others: Set<pid_t>) {
         for index in losses.indices { losses[index].isAccepted = true }
         launchers = others
@@ -91,7 +92,8 @@ struct WorkerRecord: Codable, Equatable {
         success.map { time.milliseconds <= $0 } ?? false
     }
 
-    /// The earliest time a worker may have died, ignoring deaths before the checkpoint at `time`.
+    /// The earliest time at which a worker may have died, among the deaths that could affect a
+    /// checkpoint saved at `time`.
     func firstLoss(affecting time: WallTime, includingAccepted: Bool = true) -> WallTime? {
         losses.first { time.milliseconds < $0.end && (includingAccepted || !$0.isAccepted) }
             .map { WallTime(milliseconds: $0.start) }

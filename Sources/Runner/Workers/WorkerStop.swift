@@ -3,9 +3,10 @@ import Model
 
 /// Sends the stop signal to a container's program, or to its workers if it has a launcher.
 ///
-/// A launcher, such as torchrun, kills its workers when it is signaled or one of them dies, and the
-/// container ends with its program. To give every worker its grace period, workers' exits are
-/// hidden from the launcher until all have ended. A wrapper script's exit waits for the launcher's.
+/// A launcher, such as torchrun, kills its workers when it is signaled or one of them dies. To give
+/// every worker its grace period, workers' exits are hidden from the launcher until all have ended.
+/// A wrapper script's exit, which would end the container, is delayed until the launcher has
+/// exited.
 struct WorkerStop {
     /// The most worker processes whose exit is delayed at once; each needs a `HeldExit` thread.
     static let holdsMax = 256
@@ -31,7 +32,8 @@ struct WorkerStop {
     /// Sends the signals, calls `didSignal`, and blocks until launchers and workers have ended.
     mutating func run(didSignal: () -> Void) {
         processes.endWait(paths)
-        // For a chunk, signal `magpie-chunk` itself, which forwards it to the running array member.
+        // For a chunk, signal `magpie-chunk` itself, which forwards the signal to the running array
+        // member.
         let launch =
             signal == SIGKILL || paths.memberCount != nil ? nil : Launch(in: paths, processes)
         guard let launch, !launch.workers.isEmpty, let program = paths.program else {
@@ -63,10 +65,11 @@ struct WorkerStop {
         if isIdle { processes.signal(paths, signal) }
     }
 
-    /// Waits briefly for a launcher, such as torchrun, to exit after its workers, then signals it.
+    /// Gives a launcher, such as torchrun, a short time to exit after its workers have, and then
+    /// signals it.
     ///
-    /// Its own exit code is the only way to tell whether the workers saved a checkpoint just
-    /// because another rank stopped.
+    /// The wait preserves the launcher's own exit code, the only sign that the workers saved a
+    /// checkpoint and exited because another rank stopped.
     private func stopIfLingering(_ launcher: pid_t) {
         for _ in 0..<Self.lingerLooksMax where ContainerProcess.isRunning(launcher) {
             usleep(Self.lookIntervalMicroseconds)
@@ -86,7 +89,9 @@ struct WorkerStop {
         holds = [:]
     }
 
-    /// Signals new workers and, once one has failed, any orphans that a wrapper script left.
+    /// Sends the stop signal to newly found workers.
+    ///
+    /// After a worker has failed, it also signals the orphaned processes of a wrapper script.
     private mutating func signalNew(in launch: Launch) {
         launchers.formUnion(launch.launchers)
         let new = launch.workers.union(hasFailed ? launch.orphans : []).filter { holds[$0] == nil }

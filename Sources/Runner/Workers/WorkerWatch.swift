@@ -13,12 +13,14 @@ final class WorkerWatch: @unchecked Sendable {
         var lookCount = 0
         /// When one of the record's launchers was last seen alive.
         var launcherSeen = WorkerWatch.now
-        /// Whether a worker died just before the stop; the other workers' success is then ignored.
+        /// Whether a worker process died just before the task was told to stop; if so, the other
+        /// workers' clean exits do not count as success.
         var wasBrokenAtStop = false
     }
 
     private static let lookIntervalSeconds = 0.2
-    /// How many initial polls scan all processes; later only every fifth does, as it is costly.
+    /// For how many polls at the start all processes are scanned; after that, the costly scan runs
+    /// only on every fifth poll.
     private static let firstSearchCount = 25
     private static let looksPerSearch = 5
 

@@ -11,20 +11,22 @@ struct ArrayCloser: Sendable {
     private static let foldInterval: Duration = .milliseconds(250)
     /// How much longer each node waits to act than its predecessor in the array's `CandidateRing`.
     private static let backupDelay: Duration = .seconds(2)
-    /// How long closing an array waits for missing results after the last progress.
+    /// How long to wait for missing chunk results before closing an array, counted from its last
+    /// progress.
     private static let resultsWait: Duration = .seconds(30)
     /// How long to wait for the missing result of a collected chunk before giving up on it.
     private static let collectedWait: Duration = .seconds(600)
 
-    /// When a chunk's close or result last arrived, or the array was stopped.
+    /// The time of the latest progress: a chunk closed, a result arrived, or the array was stopped.
     private var progressed: Instant
     /// Since when results have been waiting to be merged into the summary.
     private var unfoldedSince: Instant?
-    /// The chunk number at which the pass that closes stopped chunks resumes.
+    /// The next chunk number to visit when closing the chunks of a stopped array.
     private var cursor = 0
     private var stopRetry = RetryTimer()
     private var closeRetry = RetryTimer()
-    /// The lowest unclosed chunk if it was garbage-collected, and when that was noticed.
+    /// The lowest chunk not known to be closed, if it was collected before its result arrived here,
+    /// and when that was noticed.
     private var missing: (number: Int, since: Instant)?
 
     init(at now: Instant) {
@@ -110,8 +112,8 @@ struct ArrayCloser: Sendable {
 
     /// Gives up on collected chunks whose results were lost with the nodes that had them.
     ///
-    /// The wait is long, as anti-entropy normally delivers the results soon after the collection.
-    /// It restarts whenever the node has no lease.
+    /// It first waits for `collectedWait`, since anti-entropy normally delivers the results soon
+    /// after the collection. The wait restarts whenever this node has no lease.
     mutating func giveUpCollected(
         _ progress: ArrayProgress, isCollected: (Int) -> Bool, _ context: ArrayContext,
         into step: inout ArrayStep

@@ -35,7 +35,8 @@ struct ArrayIndex: Sendable {
         }
     }
 
-    /// Removes a chunk's record from the index, and returns the chunk; `nil` if it is no chunk.
+    /// Removes a chunk's record from the index, and returns its `ChunkID`; `nil` if `task` is not
+    /// an indexed chunk.
     mutating func removeRow(_ task: TaskID) -> ChunkID? {
         spentRows.remove(task)
         return rows.removeValue(forKey: task)

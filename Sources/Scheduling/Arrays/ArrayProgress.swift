@@ -194,7 +194,8 @@ package struct ArrayProgress: Sendable {
         return members
     }
 
-    /// Visits every array member once, in unsorted ranges of positions that share a state.
+    /// Calls `add` with ranges of array members' positions and their common state, covering each
+    /// array member once, in no particular order.
     func forEachRun(rest: TaskState, _ add: (Range<Int>, TaskState) -> Void) {
         for chunks in finished.ranges.flatMap(failed.gaps) { add(positions(of: chunks), .complete) }
         for chunks in closed.ranges.flatMap(finished.gaps) { add(positions(of: chunks), .canceled) }

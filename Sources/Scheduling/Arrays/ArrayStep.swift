@@ -28,7 +28,8 @@ struct ArrayStep {
     /// The chunks to withdraw from the stealer.
     var withdrawn: [Int] = []
     var offered: [ChunkWindow.Offer] = []
-    /// The array's time with chunks on offer, minus its time without; shortens the `DataDelay`.
+    /// How long the array has had chunks on offer, minus how long it has had none; this counts as
+    /// time already waited in its `DataDelay`.
     var backlogTime = Duration.zero
     /// The chunks in the task table that were held back and may now run.
     var admitted: [Int] = []

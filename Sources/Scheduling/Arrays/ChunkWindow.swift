@@ -1,6 +1,7 @@
 import Model
 
-/// The lowest chunks of one array that have no table row yet, offered to this node's stealer.
+/// Offers this node's stealer the lowest-numbered chunks of one array that are not in the task
+/// table yet.
 struct ChunkWindow: Sendable {
     /// A chunk for the stealer.
     struct Offer: Sendable {
@@ -17,9 +18,10 @@ struct ChunkWindow: Sendable {
 
     /// How often the range of claimable chunks is sampled; longer than most steal delays.
     private static let markInterval: Duration = .seconds(1)
-    /// Offers slow down once the table lacks this many chunks whose claims the lock has answered.
+    /// How many chunks the task table may lag behind the lock before this node slows its offers.
     private static let deferredCountHigh = 128
-    /// While the table lags behind the lock, offers pause after every this many answered claims.
+    /// How many claims the lock answers between two pauses in chunk offers, while the task table
+    /// lags behind the lock.
     private static let pauseEvery = 64
     private static let backlogTimeMax: Duration = .seconds(10)
     private static let pause: Duration = .milliseconds(250)
@@ -37,10 +39,11 @@ struct ChunkWindow: Sendable {
     private var marks: (older: Mark, newer: Mark)?
     /// How many of the next offers need no steal delay.
     private var promptCount = 0
-    /// The time during which chunks were on offer, minus the time during which none were.
+    /// How long the array has had chunks on offer, minus how long it has had none.
     ///
-    /// It shortens the delay for missing data, so that the array spreads to more nodes. A single
-    /// chunk's wait would be too short for that under `--max-parallel`.
+    /// This time is deducted from the delay for missing data, so that the array spreads to more
+    /// nodes. Deducting each chunk's own wait would not suffice: under `--max-parallel` it is too
+    /// short.
     private(set) var backlogTime = Duration.zero
     private var lastRefill: (time: Instant, hadOffers: Bool)?
 
@@ -52,7 +55,9 @@ struct ChunkWindow: Sendable {
         return offered.remove(number)
     }
 
-    /// Stops offering a chunk; re-offers it if no record arrives, as its holder may have crashed.
+    /// Stops offering a chunk for now.
+    ///
+    /// The chunk is offered again if its record does not arrive, since its holder may have crashed.
     mutating func setAside(_ number: Int, at now: Instant) {
         offered.remove(number)
         guard number < cursor, deferred.insert(number),

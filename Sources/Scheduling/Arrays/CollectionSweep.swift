@@ -3,10 +3,10 @@ package import Lock
 package import Model
 package import Table
 
-/// Decides when the lock's leader scans for stale lock entries of collected chunks.
+/// Decides when the lock's leader scans for leftover lock entries of collected chunks.
 ///
-/// The leader frees an entry when its task table drops the chunk's record. But a chunk is collected
-/// within seconds of its end, so a lagging leader may never have had the record.
+/// Normally the leader frees an entry when its own task table drops the chunk's record. But a chunk
+/// is collected within seconds of ending, so its record may never reach a lagging leader.
 package struct CollectionSweep: Sendable {
     /// The minimum time between scans for collected tasks; each reads the lock's whole table.
     private static let interval: Duration = .seconds(10)

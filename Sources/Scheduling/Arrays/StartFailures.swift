@@ -2,10 +2,10 @@ import Content
 import Model
 import Table
 
-/// Detects that no chunk of an array can start, because its image or its inputs are gone.
+/// Detects that no chunk of an array can start, because the array's image or inputs are gone.
 ///
-/// All chunks need the same data. Once one chunk has timed out waiting for it, this node fails the
-/// others as it claims them, and the array reaches `failuresMax` without a wait for each.
+/// All chunks need the same data. So once one chunk has timed out waiting for the data, this node
+/// fails each further chunk as soon as it claims it, and the array quickly reaches `failuresMax`.
 struct StartFailures: Sendable {
     /// How long to remember that an array's chunks can't start; longer than any chunk's backoff.
     private static let validity = RestartBackoff.delayMax * 3
@@ -14,9 +14,11 @@ struct StartFailures: Sendable {
     private let wait: Duration
     /// When a chunk was last seen to have started, on any node.
     private var lastStart: Instant?
-    /// When a chunk was first seen to lack its image since any chunk last started.
+    /// Since when the array's chunks have been failing to get their image; reset when any chunk
+    /// starts.
     ///
-    /// The sum of backoffs could overstate this wait: a node with a stale table backs off less.
+    /// Adding up the backoffs instead could overstate the wait, since a node with a stale table
+    /// backs off less.
     private var imageLackedSince: Instant?
     private var finding: (reason: OutcomeReason, until: Instant)?
 
@@ -48,7 +50,8 @@ struct StartFailures: Sendable {
         return TaskOutcome(kind: .failed, exit: ExitStatus(code: 125), reason: finding.reason)
     }
 
-    /// The image or inputs that the newest attempt lacked, if the chunk has waited long enough.
+    /// A message about the image or inputs that a chunk's newest attempt lacked; `nil` if it lacked
+    /// neither, or should keep waiting.
     private func finalObstacle(to row: TaskRecord, at now: Instant) -> String? {
         let waited = min(now - (imageLackedSince ?? now), MissingImage.backoffs(of: row))
         return switch row.latestAttempt?.phase {

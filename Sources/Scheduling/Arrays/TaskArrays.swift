@@ -22,9 +22,9 @@ package struct TaskArrays: Sendable {
     private static let offersPerNode = 8
     /// The most chunks that all arrays offer together, not counting each array's first.
     static let offersMax = 2_048
-    /// New chunks are not offered once this many closed chunks' records await collection.
+    /// How many closed chunks' records may await collection before this node stops offering chunks.
     ///
-    /// At twice as many, the closing of stopped chunks pauses too.
+    /// At twice this number, it also pauses closing the chunks of stopped arrays.
     static let spentRowsMax = 16_384
 
     private let node: NodeID
@@ -94,7 +94,8 @@ package struct TaskArrays: Sendable {
 
     // MARK: The lock
 
-    /// Whether a task may be claimed and run; a refused chunk is reconsidered once it may.
+    /// Whether a task may be claimed and run; a chunk that must wait is reconsidered when its array
+    /// allows it to start.
     ///
     /// A chunk that has ended is always admitted, since it still needs to be closed.
     mutating func admits(_ record: TaskRecord) -> Bool {
@@ -150,9 +151,9 @@ package struct TaskArrays: Sendable {
         return .closeChunk(chunk, outcome, token: token, wall: wall)
     }
 
-    /// Handles the lock's collection of a task; returns what the table is to write.
+    /// Returns the table event that records that the lock has collected a task.
     ///
-    /// A collected chunk's result stays unknown until the array's summary arrives.
+    /// If the task is a chunk, its result stays unknown until the array's summary arrives.
     package mutating func collectedInLock(_ task: TaskID, wall: WallTime, at now: Instant)
         -> TableEvent
     {

@@ -3,7 +3,8 @@ import Table
 
 /// One array as a node sees it: its progress, whether it is stopped, and what the node does next.
 package struct TrackedArray: Sendable {
-    /// After a chunk shorter than this, the next one skips the steal delay, which would dominate.
+    /// If a chunk ran for less than this, the next chunk skips the steal delay, which would be long
+    /// compared with its run time.
     private static let shortRun: Duration = .seconds(1)
 
     let names: PartNames
@@ -15,7 +16,8 @@ package struct TrackedArray: Sendable {
     private var window = ChunkWindow()
     private var closer: ArrayCloser
     var startFailures: StartFailures
-    /// The chunks in the table that were not allowed to start, to be reconsidered once they are.
+    /// The chunks in the task table that may not start yet; each is reconsidered when the array
+    /// allows it to start.
     private var parked = NumberSet()
     /// Whether a user has canceled the array.
     package private(set) var isCanceled = false
@@ -105,7 +107,8 @@ package struct TrackedArray: Sendable {
         madeProgress(at: now)
     }
 
-    /// Whether a chunk may start now; a refused one appears in `ArrayStep.admitted` once it may.
+    /// Whether a chunk may start now; if not, `ArrayStep.admitted` will list the chunk when it may
+    /// start.
     mutating func admits(_ number: Int) -> Bool {
         if mayStartChunks, number < gateEnd { return true }
         if !isStopped { parked.insert(number) }
@@ -159,7 +162,8 @@ package struct TrackedArray: Sendable {
     /// Whether any chunk is still open and has no row.
     var hasUnbegunChunks: Bool { progress.begun.count < progress.spec.chunkCount }
 
-    /// Whether the array is open and a chunk has started; a canceled array member is not a start.
+    /// Whether the array is unfinished and any chunk has started; individually canceled array
+    /// members do not count as started.
     package var isRunning: Bool {
         outcome == nil && (started != nil || progress.finished.count > progress.canceled.count)
     }
@@ -176,7 +180,8 @@ package struct TrackedArray: Sendable {
 
     /// Whether this node closes the array's remaining chunks instead of starting them.
     ///
-    /// Any stopped chunk stops the array, whose cancel flag may be lost with the node that set it.
+    /// One stopped chunk is enough to stop the array, since the array's cancel flag may have been
+    /// lost with the node that set it.
     var isStopped: Bool {
         isCanceled || hasTooManyFailures || orphanedOutcome != nil || outcome != nil
             || progress.hasStoppedChunks && !mutation.isOn(.countsStoppedChunks)
@@ -237,8 +242,8 @@ package struct TrackedArray: Sendable {
 
     /// Finds out why another node stopped the array's chunks; returns whether to close the array.
     ///
-    /// That node may have seen a parent task collected too early, which must fail the array. So
-    /// wait for news of the collection, rather than close the array as canceled.
+    /// The cause may be that a parent task was collected too early, in which case the array must
+    /// end as failed, not canceled. So this node waits a while for news of such a collection.
     private mutating func findCause(
         _ context: ArrayContext, _ table: TaskTable, into step: inout ArrayStep
     ) -> Bool {

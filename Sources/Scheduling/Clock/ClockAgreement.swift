@@ -9,7 +9,8 @@ package enum ClockUser: CaseIterable, Sendable {
     case schedules
 }
 
-/// Tells components when a time of day has come by this node's clock and by most of its peers'.
+/// Notifies components when both this node's clock and most peers' clocks have passed a time of
+/// day.
 ///
 /// Each component has one alarm. Peers are polled only while an alarm is set.
 package struct ClockAgreement: Sendable {
@@ -121,10 +122,11 @@ package struct ClockAgreement: Sendable {
         verdict(on: own, at: now).reached
     }
 
-    /// The latest time that most clocks have passed; `nil` until they were read after `start`.
+    /// The latest time that most clocks have passed, using only readings requested after `start`;
+    /// `nil` until there are enough.
     ///
-    /// Older readings may lag: each is dated on arrival, which is late if this node was frozen. A
-    /// reading requested after `start` is at least as recent as `start`.
+    /// Older readings may lag, since a reading is dated on arrival, and arrives late if this node
+    /// was frozen.
     func reached(since start: Instant, own: WallTime, at now: Instant) -> WallTime? {
         guard let time = reached(own: own, at: now) else { return nil }
         guard !mutation.isOn(.trustsOldClockReadings) else { return time }

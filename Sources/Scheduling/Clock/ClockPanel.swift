@@ -5,7 +5,8 @@ package struct ClockPanel: Equatable, Sendable {
     /// How many peers a node asks, however large the cluster is.
     static let peersMax = 6
 
-    /// The next reachable peers in the ring of IDs, so that all nodes are polled equally often.
+    /// The peers whose clocks this node polls: its reachable successors in ID order, so that all
+    /// nodes are polled equally often.
     let peers: [NodeID]
     /// How many voters of the lock are unreachable; they count as not agreeing.
     ///

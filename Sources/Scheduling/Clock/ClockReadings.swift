@@ -8,7 +8,8 @@ package struct ClockReadings: Sendable {
     enum Verdict: Equatable {
         /// Most peers' clocks are close to this node's, and these clocks have passed `reached`.
         case agreed(reached: WallTime)
-        /// This node's clock leads the disagreeing peers' median by this much; negative if it lags.
+        /// How far this node's clock is ahead of the median of the peers that disagree with it;
+        /// negative if it is behind.
         case differs(by: Duration, peerCount: Int)
         /// Too few peers have answered.
         case unknown

@@ -20,7 +20,8 @@ struct CloseQueue: Sendable {
         case forget
     }
 
-    /// Limit on the lock's pending operations: two batches, so that claims are not delayed long.
+    /// Closes are sent only while the lock has fewer pending operations than this (two batches), so
+    /// that they don't delay claims for long.
     static let queuedMax = 2 * LockConfiguration.operationsMax
     /// The most tasks that one event examines.
     private static let looksMax = 4_096
@@ -37,7 +38,7 @@ struct CloseQueue: Sendable {
     /// Queues a task's close for `due`; tasks due at the same time are closed in insertion order.
     mutating func add(_ task: TaskID, due: Instant) { entries.insert(Entry(task: task), due: due) }
 
-    /// Gives the lock up to `room` closes that are due; call it after every event.
+    /// Asks the lock to close up to `room` tasks that are due; call it after every event.
     mutating func take(room: Int, at now: Instant, step: (TaskID) -> Step) -> [Action] {
         var actions: [Action] = []
         for _ in 0..<CloseQueue.looksMax {

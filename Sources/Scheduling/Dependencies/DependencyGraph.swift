@@ -2,10 +2,11 @@ import Execution
 import Model
 import Table
 
-/// Tracks whether each unclosed task or array with dependencies may start.
+/// Tracks whether the dependencies of each unfinished task or array allow it to start.
 ///
-/// Only parents' starts and committed outcomes count, so a stale table can delay a task but never
-/// start it wrongly. Each dependency is decided once, whatever the number of parents or dependents.
+/// It relies only on parents' starts and committed outcomes, so a stale table can delay a task but
+/// never start it wrongly. Each dependency is decided once, whatever the number of parents or
+/// dependents.
 struct DependencyGraph: Sendable {
     /// What a change of the table has caused.
     struct Changes {
@@ -17,7 +18,8 @@ struct DependencyGraph: Sendable {
 
     private enum State: Equatable, Sendable {
         case waiting, met
-        /// The task can never start; `origin`'s outcome began the chain of cancellations.
+        /// The task can never start; `origin` is the ancestor task whose outcome began the chain of
+        /// cancellations.
         case never(parent: TaskID, TaskOutcome.Kind, origin: TaskID)
         case parentCollected(TaskID)
     }
@@ -61,7 +63,8 @@ struct DependencyGraph: Sendable {
     private var unknown: [TaskID: BirthDot] = [:]
     /// Ended arrays with dependents that still wait for the chunks' results.
     private var lackingResults: Set<TaskID> = []
-    /// Ended arrays with a dependent that waits only for the array's summary.
+    /// The ended arrays that have a dependent task which now waits only for the array's summary to
+    /// arrive.
     private var lackingEnds: Set<TaskID> = []
     /// The parent tasks whose start a dependent waits for.
     private var awaitedStarts: Set<TaskID> = []
@@ -96,7 +99,8 @@ struct DependencyGraph: Sendable {
         return changes
     }
 
-    /// Looks for parents that were collected before this node ever had them; no event reports those.
+    /// Finds parent tasks that were collected before their records reached this node, since no
+    /// event reports such a collection.
     mutating func checkUnknownParents(_ table: TaskTable) -> Changes {
         var changes = Changes()
         for parent in unknown.filter({ table.isCollected($0.value) }).keys.sorted() {
@@ -266,7 +270,8 @@ struct DependencyGraph: Sendable {
         }
     }
 
-    /// Cancels tasks that need an unrunnable parent to succeed, without awaiting its close.
+    /// Cancels each task that needs the success of a parent that can never run, without waiting for
+    /// the lock to close that parent.
     private mutating func cancelDescendants(_ changes: inout Changes) {
         var next = 0
         while next < changes.decided.count {

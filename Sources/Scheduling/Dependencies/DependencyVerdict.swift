@@ -21,7 +21,8 @@ enum DependencyVerdict: Hashable, Sendable {
 }
 
 extension TaskOutcome {
-    /// Whether an unmet dependency canceled the array; no other cancel has a reason text.
+    /// Whether this is the outcome of an array that was canceled for an unmet dependency, the only
+    /// kind of cancel with a reason text.
     var isOfUnrunnableArray: Bool { kind == .canceled && reason.hasText }
 
     /// The outcome that cancels a task because its parent's outcome does not meet the dependency.

@@ -51,7 +51,8 @@ struct ParentProgress {
 }
 
 extension TaskSpec {
-    /// The outcome that cancels a chunk if a parent array's member of equal index did not succeed.
+    /// The outcome with which to close a chunk if the array member that it depends on, at the same
+    /// index of a parent array, did not succeed.
     func unmetMemberCondition(_ table: TaskTable) -> TaskOutcome? {
         for dependency in dependencies where dependency.condition == .member {
             guard let index = chunk?.indices.first else { return nil }

@@ -1,7 +1,8 @@
 import Model
 import Table
 
-/// Keeps an array's outputs while a retry of it is unfinished, or a task needs the retry's files.
+/// Protects an array's outputs from removal while a retry of the array is unfinished, or another
+/// task needs that retry's files.
 struct RetryPins: Sendable {
     /// For each retry of an array, the earlier arrays that it keeps from being collected.
     private var retried: [TaskID: [TaskID]] = [:]

@@ -29,12 +29,14 @@ package struct StartGate: Sendable {
     /// The delay before closing dependents, per node ahead of this one in the candidate ring.
     private static let closeWait: Duration = .seconds(2)
     private static let closeWaitMax: Duration = .seconds(120)
-    /// The extra delay before closing a dependent of a collected parent.
+    /// The extra delay before closing a task whose parent was collected.
     ///
-    /// Another node may have closed the dependent already: anti-entropy sends collections before
-    /// records. If that news arrives too late, the lock replies with the earlier close.
+    /// The task may be closed already, with its updated record still on the way, since anti-entropy
+    /// sends collections before records. If the delay is too short, the lock just replies with the
+    /// earlier close.
     static let collectedWait: Duration = .seconds(5)
-    /// How often to check whether parents that this node never had were collected.
+    /// How often to check whether parent tasks whose records never reached this node have been
+    /// collected.
     private static let unknownInterval: Duration = .seconds(1)
 
     private let node: NodeID
@@ -104,14 +106,15 @@ package struct StartGate: Sendable {
         }
     }
 
-    /// Queues the close of an ended task's rank; with `isFirst`, it is due at once.
+    /// Schedules closing a rank in the lock after its task has ended; `isFirst` skips the delay.
     package mutating func close(rank: TaskID, isFirst: Bool, _ ring: CandidateRing, at now: Instant)
     {
         let wait = min(StartGate.closeWait * (2 + ring.place(for: rank)), StartGate.closeWaitMax)
         closes.add(rank, due: isFirst ? now : now + wait)
     }
 
-    /// Handles a peer's request for a cancel hold; sends no reply if there are too many holds.
+    /// Handles a peer's request not to start a bulk cancel's tasks; sends no reply if too many such
+    /// holds exist already.
     mutating func hold(
         _ selection: CancelSelection, for peer: NodeID, _ table: TaskTable, at now: Instant
     ) -> [Action] {
@@ -195,8 +198,9 @@ package struct StartGate: Sendable {
         }
         for task in changes.decided {
             if let cause = graph.cause(of: task) {
-                // Stagger nodes by the ring of `cause`, the ancestor at fault, so that one node
-                // closes all its descendants, in full batches.
+                // Each node waits according to its position in the candidate ring of `cause`, the
+                // ancestor task at fault. One node thus closes all of that task's descendants, in
+                // full batches.
                 var wait = min(StartGate.closeWait * ring.place(for: cause), StartGate.closeWaitMax)
                 if table.record(cause) == nil { wait += StartGate.collectedWait }
                 closes.add(task, due: now + wait)

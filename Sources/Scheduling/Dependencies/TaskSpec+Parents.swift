@@ -6,8 +6,8 @@ import Table
 extension TaskSpec {
     /// Checks a new task's dependencies, and records its parents' submission dots.
     ///
-    /// Parents must be known already, so there are no cycles. `known` is the spec of an earlier
-    /// submission with the same ID, whose parents may have been collected since.
+    /// Parents must already exist, which rules out cycles. If the task was submitted before, the
+    /// dots come from its earlier spec, `known`, since the parents may have been collected.
     func resolvingParents(
         as task: TaskID, known: TaskSpec?, _ table: TaskTable
     ) throws(Refusal) -> TaskSpec {
@@ -36,7 +36,8 @@ extension TaskSpec {
 
     /// Throws unless this task and its parent are arrays with `--chunk 1`.
     ///
-    /// A dependency between array members needs that, since a chunk's members can't start singly.
+    /// Dependencies between array members require one member per chunk, since a chunk starts as a
+    /// whole.
     private func checkMembersMatch(_ parent: TaskRecord) throws(Refusal) {
         guard array?.chunkSize != 1 || parent.spec.array?.chunkSize != 1 else { return }
         throw Refusal(

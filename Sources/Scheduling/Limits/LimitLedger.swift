@@ -19,7 +19,8 @@ package struct LimitLedger: Sendable {
         var basis: Basis
     }
 
-    /// How long a claim known only from a lock denial counts while the table lacks its attempt.
+    /// How long another node's claim counts against limits if this node knows of it only because
+    /// the lock denied its own request.
     static let rowWait: Duration = .seconds(2)
 
     private let node: NodeID
@@ -58,10 +59,11 @@ package struct LimitLedger: Sendable {
         }
     }
 
-    /// Updates the usage after a record changed or was collected.
+    /// Updates a submitter's usage after a task's record changed or was collected.
     ///
-    /// An ended task stops counting at once on its holder, and later on other nodes, staggered by
-    /// stealing rank. Otherwise every idle node would ask for the submitter's next task at once.
+    /// The node that ran a task stops counting it as soon as it ends. Other nodes follow one after
+    /// another, by stealing rank; otherwise every idle node would ask for the submitter's next task
+    /// at once.
     mutating func taskChanged(
         _ task: TaskID, _ record: TaskRecord?, _ ring: CandidateRing, at now: Instant
     ) -> [Action] {
@@ -84,7 +86,8 @@ package struct LimitLedger: Sendable {
         return [.timer(.limits(task), due: end)]
     }
 
-    /// Counts a task as held when the lock denies it, until the holder's attempt reaches the table.
+    /// Counts a task against limits when the lock replies that it is already claimed, until the
+    /// holder's attempt reaches the table.
     package mutating func denied(_ record: TaskRecord, heldAs token: FencingToken, at now: Instant)
         -> [Action]
     {
@@ -95,7 +98,8 @@ package struct LimitLedger: Sendable {
         return [.timer(.limits(record.id), due: now + Self.rowWait)]
     }
 
-    /// Stops counting a task that was only presumed held, once its timer has expired.
+    /// Stops counting a task against limits if its claim was only presumed, and was not confirmed
+    /// in time.
     mutating func expired(_ task: TaskID, at now: Instant) -> [Action] {
         guard case .presumed(let end)? = entries[task]?.basis, end <= now else { return [] }
         return uncount(task)
@@ -108,7 +112,8 @@ package struct LimitLedger: Sendable {
         mutation.isOn(.ignoresTaskLimit) ? nil : unfinished.refusal(of: spec, limits, arrays)
     }
 
-    /// A submitter's counted tasks that the table shows as held, in any order.
+    /// A submitter's tasks that count against limits and are claimed according to the task table,
+    /// in any order.
     func held(by submitter: String) -> [(task: TaskID, resources: Resources)] {
         (tasksBySubmitter[submitter] ?? []).compactMap { task in
             guard let entry = entries[task], case .held = entry.basis else { return nil }

@@ -4,7 +4,7 @@ package import Model
 /// A message that replicates limits between nodes with `FeatureLevel.release3`.
 typealias LimitMessage = RegisterMessage<LimitTable.Row>
 
-/// One node's copy of the limits, replicated and stored like image names.
+/// One node's replica of the submitters' limits, a map of registers that is also saved to disk.
 package struct LimitReplica: Sendable {
     private var registers: RegisterReplica<LimitTable>
     private var random: SeededGenerator

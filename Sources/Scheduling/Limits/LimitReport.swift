@@ -41,7 +41,8 @@ package struct LimitReport {
         table.records.contains { $0.spec.submitter == submitter }
     }
 
-    /// Why a task that needs `demand` can't start even when its submitter runs nothing else.
+    /// The limit that a task's `demand` exceeds on its own, as a reason for waiting; `nil` if there
+    /// is none.
     package func obstacle(to spec: TaskSpec, needing demand: Resources) -> WaitReason? {
         guard let (kind, limit) = exceeded(by: demand, of: spec) else { return nil }
         return WaitReason(

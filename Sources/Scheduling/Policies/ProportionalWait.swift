@@ -19,9 +19,9 @@ extension StealPolicy {
     }
 }
 
-/// A wait that grows with the node's load after taking the task, plus its rank delay.
+/// A steal delay that grows with the node's stealing rank, and with its load after taking the task.
 ///
-/// A task's first candidate does not wait if it is idle.
+/// The first node in the task's candidate ring does not wait if it is idle.
 struct ProportionalWait: StealRule {
     /// How the wait grows.
     enum Shape: Hashable, Sendable {

@@ -7,9 +7,10 @@ extension StealPolicy {
     }
 }
 
-/// A wait that grows with the number of tasks per core, whatever they reserve.
+/// A steal delay that grows with the node's number of tasks per core, whatever the tasks reserve.
 ///
-/// Losing a node then costs the fewest tasks, and wrong reservations do not skew placement.
+/// Tasks thus spread evenly, so a node failure affects few of them, and wrong reservations do not
+/// skew placement.
 struct SpreadWait: StealRule {
     /// The steal delay's parameters: it is `slope / 2` at one task per core, and tends to `slope`.
     var tuning: StealTuning

@@ -9,7 +9,8 @@ struct PreemptionRules {
     /// What a submitter holds in the cluster, excluding exited tasks.
     private struct Allocation {
         var resources = Resources.zero
-        /// Whether one of the submitter's claimed tasks has not started, and so may await victims.
+        /// Whether the submitter has a task that is claimed but not started, and so may be waiting
+        /// for its victims to exit.
         var isWaiting = false
     }
 
@@ -23,7 +24,8 @@ struct PreemptionRules {
     /// How long a task must run before a submitter with a smaller dominant share may preempt it.
     let runTimeMin: Duration
     let recent: RecentPreemptions
-    /// A submitter preempted after this time may not preempt back; see `PreemptionTiming.truce`.
+    /// A submitter whose task was preempted after this time may not preempt in return; see
+    /// `PreemptionTiming.truce`.
     let truceStart: WallTime
     let mutation: NodeMutation?
 
@@ -58,7 +60,8 @@ struct PreemptionRules {
             guard victim.ground == .share, let all = held[victim.key.submitter] else { return true }
             let before = chosen.filter { $0.key.submitter == victim.key.submitter }
                 .reduce(all) { $0.left(after: $1.reserved) }
-            // The victim's submitter would preempt back if left with the smaller share.
+            // The victim's submitter must keep at least the preemptor's share, or it would preempt
+            // in return.
             return ownShare < before.dominantShare(of: capacity)
                 && ownShare <= before.left(after: victim.reserved).dominantShare(of: capacity)
                 || mutation.isOn(.preemptsWithoutShares)
@@ -115,7 +118,8 @@ struct PreemptionRules {
         return lower.isEmpty ? nil : lower.reduce(.zero) { $0 + $1.freed }
     }
 
-    /// Returns `victim` if `waiter` may preempt it: it has lower priority, or uses `waiter`'s room.
+    /// Returns `victim` if `waiter` may preempt it, because the victim has a lower priority or
+    /// borrowed room that was kept for `waiter`.
     private func victim(of waiter: StealQueue.Candidate, _ key: QueueKey, _ victim: Victim)
         -> Victim?
     {

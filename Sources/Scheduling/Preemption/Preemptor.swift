@@ -3,10 +3,10 @@ import Gossip
 import Model
 import Table
 
-/// Finds a waiting task that this node can claim by preempting its preemptible tasks.
+/// Finds a waiting task that would fit on this node if preemptible tasks were stopped.
 ///
-/// Nothing is stopped here. After the lock's grant the victims are chosen afresh, and go to the
-/// `ContainerSupervisor` with the claim.
+/// This type stops nothing. Once the lock grants the claim, the victims are chosen again and passed
+/// to the `ContainerSupervisor` with the claim.
 struct Preemptor: Sendable {
     /// A record that a preemptible task was started in room kept for another task.
     struct Loan: Sendable {
@@ -31,7 +31,8 @@ struct Preemptor: Sendable {
     private var request: Request?
     /// The earliest next search for a preemptor, unless room is freed.
     private var nextLook = Instant.zero
-    /// When preemption by dominant share resumes; a denied claim pauses it so the table catches up.
+    /// When this node may preempt by dominant share again; it pauses after the lock denies a claim,
+    /// to let the task table catch up.
     private var sharePauseEnd = Instant.zero
     /// When to search again for a task that may preempt, even if no event occurs.
     private(set) var nextDeadline: Instant?
@@ -60,14 +61,15 @@ struct Preemptor: Sendable {
             mutation: mutation)
     }
 
-    /// The submitters whose equal-priority tasks a task with `key` may not preempt now.
+    /// The submitters that are protected for now from equal-priority preemption by tasks in the
+    /// queue `key`.
     func spared(by key: QueueKey, _ table: TaskTable, at now: WallTime) -> Set<String> {
         recent.winners(over: key, since: now + (.zero - timing.truce), table)
     }
 
     // MARK: Events
 
-    /// Records that a preemptible task is claimed into room kept for another task.
+    /// Records that a preemptible task borrows room that is kept for another task.
     mutating func lend(_ kept: KeptRoom, to task: TaskID, at now: Instant) {
         borrowers[task] = Loan(key: kept.key, resources: kept.resources, time: now)
     }
@@ -85,7 +87,7 @@ struct Preemptor: Sendable {
         return (own, borrowers.removeValue(forKey: task))
     }
 
-    /// Restores a granted task's loan of kept room, once it is known that the task will run here.
+    /// Records that a granted task borrows kept room, once the task is sure to run on this node.
     mutating func confirm(_ loan: Loan?, to task: TaskID) { borrowers[task] = loan }
 
     /// The lock has not granted a task.
@@ -153,15 +155,16 @@ struct Preemptor: Sendable {
 
     // MARK: Waiters
 
-    /// A queue's overdue tasks that could fit by preempting lower priorities, by stealing rank.
+    /// Preemption requests for a queue's overdue tasks that could fit if lower-priority tasks
+    /// stopped, sorted by this node's stealing rank.
     private mutating func byPriority(
         _ line: Int, only: TaskID?, _ overdueAfter: Duration, _ rules: PreemptionRules,
         at now: Instant
     ) -> [Request] {
         let (stealer, key) = (rules.stealer, rules.stealer.queue.keys[line])
         guard let freed = rules.freeable(for: key) else { return [] }
-        // Poll: without any event, time or changed shares may let a waiting task preempt the tasks
-        // that borrowed its kept room.
+        // Poll, because a waiting task may become entitled to preempt the borrowers of its kept
+        // room as time passes or shares change, and no event reports that.
         if borrowers.values.contains(where: { $0.key == key }) {
             nextDeadline.bringForward(to: now + timing.shareInterval)
         }
@@ -182,10 +185,11 @@ struct Preemptor: Sendable {
             .map { Request(waiter: $0.waiter, key: key, byShare: false) }
     }
 
-    /// The task with which `key`'s submitter may preempt on the ground of a smaller share, if any.
+    /// The task, if any, that may preempt others because its submitter has a smaller dominant
+    /// share.
     ///
-    /// It is the submitter's oldest top-priority task, and must be in the queue `key`. All nodes
-    /// pick the same task, so the lock lets only one of them preempt for it.
+    /// Only the submitter's oldest top-priority task qualifies, and only if it is in the queue
+    /// `key`. All nodes pick the same task, so the lock lets only one node preempt for it.
     private mutating func byShare(
         _ key: QueueKey, _ rules: PreemptionRules, _ arrays: TaskArrays, at now: Instant
     ) -> StealQueue.Candidate? {
@@ -217,7 +221,8 @@ struct Preemptor: Sendable {
         return oldest
     }
 
-    /// The first request that needs preemption here, has enough victims, and fits on no peer.
+    /// The first request whose task fits on this node if, and only if, others are preempted, and is
+    /// not waiting for a peer that has room.
     private mutating func first(
         of requests: [Request], _ rules: PreemptionRules, _ arrays: TaskArrays,
         _ membership: Membership, at now: Instant

@@ -1,9 +1,10 @@
 import Model
 import Table
 
-/// The cluster's recent preemptions, according to the table.
+/// The cluster's recent preemptions, according to the task table.
 ///
-/// Shares swing as tasks end, so by shares alone two submitters could preempt each other in turn.
+/// They are tracked to keep two submitters from preempting each other in turn as their dominant
+/// shares fluctuate.
 struct RecentPreemptions: Sendable {
     private struct Stop: Sendable {
         let victim: QueueKey

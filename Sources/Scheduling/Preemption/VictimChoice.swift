@@ -34,7 +34,9 @@ struct VictimChoice {
     /// The node's free capacity once `freed` is released.
     let room: (_ freed: Resources) -> Resources
 
-    /// Chooses victims to make room; `nil` if they are too few; `isAllowed` can veto each one.
+    /// Chooses which tasks to preempt to make room; `nil` if they cannot free enough.
+    ///
+    /// `isAllowed` can veto each victim.
     func choose(
         from victims: [Victim], isAllowed: (Victim, _ chosen: [Victim]) -> Bool = { _, _ in true }
     ) -> [Victim]? {

@@ -1,10 +1,10 @@
 import Model
 
-/// Measures for how long a submitter, or one of its queues, has been passed over.
+/// Measures for how long the scheduler has passed over a submitter, or one of its queues.
 ///
-/// Age is counted in steps since the submitter's or queue's last claim, so that an old backlog
-/// cannot outrank every new task. A step passes only after both some time and some claims by
-/// others, since nobody is passed over while long tasks fill the cluster.
+/// Age restarts at each claim for that submitter or queue, so that an old backlog cannot outrank
+/// every new task. Each step of age requires both elapsed time and claims for others, since nobody
+/// is passed over while long tasks fill the cluster.
 struct Ageing: Sendable {
     /// One queue of a submitter, or all its queues if `priority` is `nil`.
     private struct Subject: Hashable, Sendable {
@@ -15,9 +15,11 @@ struct Ageing: Sendable {
     /// When the recent ageing steps ended, oldest first.
     private var steps: [Instant] = []
     private var claimsInStep = 0
-    /// When each submitter or queue last had a claim; old entries expire through `servedEarlier`.
+    /// The time of the last claim for each submitter or queue; when full, this map replaces
+    /// `servedEarlier` and starts empty.
     ///
-    /// Without an entry, age counts from the oldest task, so at most one task starts too early.
+    /// If an entry is forgotten, age is counted from the oldest waiting task, which lets at most
+    /// one task start too early.
     private var served: [Subject: Instant] = [:]
     private var servedEarlier: [Subject: Instant] = [:]
 
@@ -55,7 +57,7 @@ struct Ageing: Sendable {
     func age(of submitter: String, priority: Int32? = nil, waitingSince since: Instant) -> Int {
         guard steps.count > 1, steps[steps.count - 2] > since else { return 0 }
         let start = max(since, lastClaim(of: submitter, priority: priority) ?? since)
-        // Subtract one: the ageing step in which the wait began was only partly waited.
+        // Subtract one, since the wait covers only part of its first ageing step.
         return max(steps.count - steps.partitionPoint { $0 <= start } - 1, 0)
     }
 

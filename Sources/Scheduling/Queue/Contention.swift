@@ -1,12 +1,13 @@
 import Model
 import Table
 
-/// Estimates how many other nodes are choosing a task at the same time as this one.
+/// Estimates how many other nodes are choosing a task at the same time as this node.
 ///
-/// All nodes see the same shares, and so prefer the same task. In a large cluster they would all
-/// ask for one new task, or all serve one submitter.
+/// All nodes see the same dominant shares, and so prefer the same task. Without this estimate, a
+/// large cluster's nodes would all ask for one new task, or all serve one submitter.
 struct Contention: Sendable {
-    /// How long other nodes are assumed not to know of a claim: half the policy's rank delay.
+    /// The assumed time for news of a claim to reach other nodes: half the steal policy's rank
+    /// delay.
     private let span: Duration
     /// How many claims the cluster makes in the time that news of one claim takes to spread.
     private let rivals: Double
@@ -32,8 +33,9 @@ struct Contention: Sendable {
 
     /// Whether the node at ring position `place` may claim a task before its steal delay is over.
     ///
-    /// More nodes qualify as `waited` grows, and fewer as `rivals` or `earlyFraction` grow. If the
-    /// task would displace larger tasks, first-rank nodes get time to fit it into leftover room.
+    /// More nodes qualify as `waited` grows, and fewer as `rivals` or `earlyFraction` grow. With
+    /// `displacesLarger`, the task would take room from larger tasks, so the nodes of the first
+    /// stealing rank get time to claim it first.
     func admits(place: Int, waited: Duration, earlyFraction: Double, displacesLarger: Bool) -> Bool
     {
         guard place >= firstRankCount, span > .zero else { return true }
@@ -42,10 +44,11 @@ struct Contention: Sendable {
         return Double(place) * rivals * earlyFraction < allowed
     }
 
-    /// A random estimate of the dominant share that peers' claims in flight add to `share`.
+    /// A random estimate of how much peers' claims in flight will raise a submitter's dominant
+    /// share, `share`.
     ///
-    /// It makes nodes break near-ties differently. It is at most `share`, so a submitter who holds
-    /// nothing comes first on every node.
+    /// The randomness makes nodes break near-ties differently. The estimate is at most `share`, so
+    /// a submitter who holds nothing comes first on every node.
     func unseenShare(
         beside share: Double, next candidate: StealQueue.Candidate, of capacity: Resources
     ) -> Double {

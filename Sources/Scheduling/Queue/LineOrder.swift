@@ -1,9 +1,10 @@
 import Model
 
-/// Decides which queue a node serves next in one pass: by aged priority, then share, then age.
+/// Decides which queue a node serves next in a pass: by priority after ageing, then dominant share,
+/// then age.
 ///
-/// Each submitter competes with its highest priority, and then one of the winner's queues is
-/// picked. So using many priorities gains a submitter nothing.
+/// It first picks a submitter, comparing only each submitter's highest priority, and then one of
+/// that submitter's queues. So using many priorities gains a submitter nothing.
 struct LineOrder: Sendable {
     /// A queue with a task that fits.
     struct Entry: Sendable {
@@ -14,7 +15,8 @@ struct LineOrder: Sendable {
         let since: Instant
         /// What the oldest fitting task reserves.
         let resources: Resources
-        /// Whether any node with room would have claimed the oldest fitting task by now.
+        /// Whether the queue's oldest task that fits here has waited so long that any node with
+        /// room would have claimed it.
         let isOverdue: Bool
         fileprivate let account: Int
         /// For how many ageing steps the submitter's other queues were served instead of this one.
@@ -84,7 +86,8 @@ struct LineOrder: Sendable {
 
     // MARK: Changes
 
-    /// Adds a task chosen from the queue `entry` to its submitter's usage, and resets their ages.
+    /// Adds a chosen task's resources to its submitter's usage, and resets the ages of the
+    /// submitter and of the task's queue, `entry`.
     mutating func charge(_ resources: Resources, to entry: Entry, at now: Instant) {
         accounts[entry.account].usage.add(resources)
         accounts[entry.account].share =
@@ -111,7 +114,8 @@ struct LineOrder: Sendable {
             if rank(of: entries[index], top) < rank(of: entries[best], top) { best = index }
         }
         let highest = entries[best]
-        // Of this submitter's queues whose aged priority reaches `highest`'s, pick the oldest.
+        // Consider the submitter's queues that ageing has raised to at least the priority of
+        // `highest`, and pick the one with the greatest age.
         let lifted = entries[best...].prefix { $0.account == highest.account }
             .filter { Int($0.priority) + $0.age >= Int(highest.priority) }
         return lifted.max { ($0.age, $0.priority, $1.since) < ($1.age, $1.priority, $0.since) }
@@ -125,7 +129,8 @@ struct LineOrder: Sendable {
         kept.isOutranked(byPriority: entry.priority, share: share(of: entry), shares)
     }
 
-    /// The aged priority of queue `key` if it outranks `next`, ignoring task sizes; else `nil`.
+    /// The priority of queue `key` after ageing, if the queue would be served before `next` when
+    /// task sizes are ignored; else `nil`.
     func level(of key: QueueKey, waitingSince since: Instant, before next: Entry) -> Int? {
         let top = topPriority
         let lineAge = shares.ageing.age(
@@ -142,7 +147,7 @@ struct LineOrder: Sendable {
         return own < (-self.level(of: next), share(of: next), next.since) ? level : nil
     }
 
-    /// The aged priority of the submitter of `first`, the queue that is served next.
+    /// A submitter's priority after ageing, where `first` is its queue that is served next.
     func level(of first: Entry) -> Int {
         let highest = entries.first { $0.account == first.account } ?? first
         return -rank(of: highest, topPriority).0
@@ -152,7 +157,7 @@ struct LineOrder: Sendable {
 
     private var topPriority: Int32 { entries.reduce(.min) { max($0, $1.priority) } }
 
-    /// The sort key of a submitter, given its highest-priority entry; the least goes first.
+    /// A submitter's sort key, given its highest-priority queue; the lowest key is served first.
     private func rank(of entry: Entry, _ top: Int32) -> (Int, Double, Int32, Instant, Instant) {
         let level = Ageing.level(of: entry.priority, age: accounts[entry.account].age, top: top)
         let share = accounts[entry.account].share + accounts[entry.account].unseenShare

@@ -9,7 +9,8 @@ package struct QueueKey: Hashable, Comparable, Sendable {
     /// Whether the tasks are exempt from limits; such tasks have separate queues.
     var isExempt = false
 
-    /// The queue of tasks that only need closing; no real task has its priority.
+    /// The key of the queue for tasks that only need closing; its priority is above every real
+    /// task's.
     static let closing = QueueKey(priority: .max).exempt
 
     /// Makes a key.

@@ -1,8 +1,10 @@
 import Model
 
-/// The smallest requests in a group of tasks: if none of them fits, no task of the group does.
+/// The smallest resource requests in a group of tasks: if none of them fits, no task of the group
+/// does.
 ///
-/// A minimum per resource would not do: it is zero if one task needs a GPU and another a licence.
+/// A single minimum per resource would filter too little: if one task needs only a GPU and another
+/// only a licence, both minimums are zero.
 struct SizeFloor: Equatable, Sendable {
     private var sizes: [Resources] = []
 

@@ -67,15 +67,15 @@ struct StealQueue: Sendable {
     static let windowCount = 256
     /// How many entries of `order` form a block, which is skipped whole if none can fit.
     static let blockCount = 32
-    /// How much younger a queued task counts for each stealing rank that this node is behind.
+    /// The time subtracted from a queued task's age for each stealing rank ahead of this node's.
     ///
     /// If rank always outweighed age, a task whose preferred nodes are gone or full would starve.
     static let rankAge: Duration = .seconds(1)
     /// Stale backoff timers are purged only above this count.
     static let backoffsSlack = 4_096
-    /// The most queue entries scanned in one search for tasks that later ones overtook.
+    /// The most queue entries that a search for overtaken tasks scans.
     static let placesMax = 16_384
-    /// The most distinct task sizes returned by one search for tasks that later ones overtook.
+    /// The most distinct task sizes that a search for overtaken tasks returns.
     static let sizesMax = 16
 
     // MARK: Changes
@@ -215,8 +215,8 @@ struct StealQueue: Sendable {
 
     /// For each task size, the oldest candidate that has waited since `cutoff` or longer.
     ///
-    /// Skips postponed and held tasks. `placesMax` and `sizesMax` are divided by `parts`, the
-    /// number of queues that share them.
+    /// Skips postponed tasks and those that other nodes hold. The search limits `placesMax` and
+    /// `sizesMax` are split evenly among `parts` queues.
     func oldestOfEachSize(since cutoff: Instant, parts: Int = 1) -> [Candidate] {
         var found: [Candidate] = []
         let first = order.firstIndex { !$0.isRemoved } ?? 0

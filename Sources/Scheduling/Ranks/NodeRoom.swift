@@ -54,8 +54,9 @@ struct NodeRoom {
     ) -> RoomForecast? {
         let (others, victims) = (held.filter { $0.listedID != task.id }, victims(of: precedence))
         let isShort = !hasRoom && favored == nil && fits(demand, without: victims.keys)
-        // With less room than the table shows, any of the node's tasks may be over its reservation.
-        // But if all of them are victims, a non-Magpie program uses the room, perhaps for ever.
+        // If the node has less room than the table shows, one of its tasks may be exceeding its
+        // reservation. But if room is short even with all its tasks preempted, the cause is a
+        // non-Magpie program, which may never end.
         if isShort, others.count == victims.count { return nil }
         return RoomForecast(
             for: demand, among: others, behind: hasRoom ? nil : favored,

@@ -38,9 +38,11 @@ struct RankEnds {
     /// Whether the ranks that still run must stop.
     var isBroken: Bool { loss != nil || stopped != nil || isFailing || !failures.isEmpty }
 
-    /// The earliest failure of a rank other than 0, if it preceded rank 0's failure time `own`.
+    /// The earliest failure among the ranks other than 0; `nil` if rank 0 failed first, at time
+    /// `own`.
     ///
-    /// Uses the nodes' clocks, since a rank's failure breaks connections before its report arrives.
+    /// Failures are ordered by the nodes' clocks, since one rank's failure can make others fail
+    /// before its report arrives.
     func failure(before own: WallTime? = nil) -> RankVerdict? {
         let late = WallTime(milliseconds: .max)
         guard let first = failures.min(by: { $0.time ?? late < $1.time ?? late }),

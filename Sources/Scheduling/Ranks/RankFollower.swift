@@ -37,7 +37,8 @@ enum RankFollower {
         return allocation.isCreated && mayStart ? .rank(id, .start) : nil
     }
 
-    /// Stops all ranks if this node stops one, since a final checkpoint may need every rank.
+    /// The roster update that stops all of a task's ranks when this node stops its own rank, since
+    /// a final checkpoint may need every rank.
     static func announcement(of allocation: Allocation, _ context: RankContext) -> Action? {
         guard allocation.endCause == .drained || allocation.endCause == .handedBack,
             let task = allocation.spec.owningTask, var roster = context.table.record(task)?.roster,

@@ -7,11 +7,12 @@ import Table
 ///
 /// All durable state is in the table, so a restarted daemon continues from there.
 struct RankLeader: Sendable {
-    /// How long rank 0 keeps gathering when other ranks lack room, in case a rival task frees it.
+    /// How long rank 0 keeps gathering while other ranks lack room, in case a competing task
+    /// releases its claims.
     static let patience: Duration = .milliseconds(500)
     /// How long other nodes have to claim their ranks, on top of their delay for missing data.
     static let claimTime: Duration = .seconds(4)
-    /// How often the gathering timeout may double, to allow for a slow cluster.
+    /// How many times the gathering timeout may double, to allow for a slow cluster.
     static let doublingsMax: UInt8 = 3
 
     /// How long rank 0 waits for the other ranks' claims in a task's first gathering.
@@ -55,7 +56,8 @@ struct RankLeader: Sendable {
 
     // MARK: Before the start
 
-    /// Writes the first roster, with rank 0's checkpoint for all ranks, and asks for a port.
+    /// Writes the attempt's first roster, which tells all ranks to start from rank 0's checkpoint,
+    /// and asks the driver for a free port.
     private mutating func begin(_ zero: Allocation, _ task: TaskRecord, at now: Instant) -> [Action]
     {
         var roster = Roster(token: zero.id.token)

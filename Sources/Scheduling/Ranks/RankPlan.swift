@@ -60,12 +60,14 @@ package struct RankPlan: Sendable {
         }
     }
 
-    /// Each task's status; absent if it is over its limit, backing off, or far back in its queue.
+    /// The plan's status for each multi-node task; omits tasks that exceed their submitter's limit,
+    /// are backing off, or are far back in their queue.
     package var outlooks: [TaskID: Outlook] = [:]
     /// The ranks offered to this node, in claim order.
     var offers: [Offer] = []
     var hold: Hold?
-    /// The smallest task for which this node has no room, although the table shows some.
+    /// The smallest multi-node task that fits this node according to the task table, but not in
+    /// fact.
     var shortOf: TaskID?
     /// Whether an earlier multi-node task takes over the room kept here for a single-node task.
     var displacesKeptRoom = false
@@ -98,7 +100,8 @@ extension RankPlan {
             planner.add(task, keptSince: since, context, preemptor)
         }
         self = planner.finish()
-        // Skip ranks still copying outputs here: the lock would grant their old token again.
+        // Don't offer a rank while this node still copies outputs under an earlier claim on it,
+        // since the lock would grant the old token again.
         offers.removeAll { offer in
             supervisor.liveRanks.contains { $0.spec.owningTask ?? $0.id.task == offer.task }
                 || !supervisor.claims { $0.id.task == offer.rank }.isEmpty

@@ -30,7 +30,7 @@ struct RankPlanner {
         var precedence: RankPrecedence
     }
 
-    /// A node that has room for a rank; the least `order` goes first.
+    /// A node that has room for a rank; the planner prefers the lowest `order`.
     private struct Opening {
         let index: Int
         let victims: [TaskID: Preemption.Ground]

@@ -17,11 +17,12 @@ struct RankPrecedence: Sendable {
     private let timing: PreemptionTiming
     private let wall: WallTime
     private let now: Instant
-    /// The submitters whose equal-priority tasks must not be preempted; `nil` for all.
+    /// The submitters whose tasks must not be preempted at equal priority; `nil` means every
+    /// submitter.
     var spared: Set<String>?
-    /// Whether the task may preempt submitters with a larger dominant share.
+    /// Whether the task may preempt tasks of submitters with a larger dominant share.
     ///
-    /// It may not while another claim of its own submitter waits for room.
+    /// False while its own submitter has another claimed task that is waiting for room.
     var mayUseShare = false
     /// Since when room is kept for the task; `nil` if none is.
     var keptSince: Instant?
@@ -53,7 +54,8 @@ struct RankPrecedence: Sendable {
         (isGathering ? 0 : 1, -key.priority, share, lastClaim(of: key))
     }
 
-    /// Whether the single-node task `other`, offered here at `since`, precedes this task.
+    /// Whether this multi-node task must wait behind `other`, a single-node task that became
+    /// claimable here at `since`.
     func follows(_ other: TaskRecord, since: Instant, countsAgeing: Bool = false) -> Bool {
         let line = QueueKey(other.spec)
         // Count a chunk's or a retry's wait from when it was offered, not from its submission.
@@ -109,8 +111,9 @@ struct RankPrecedence: Sendable {
     {
         if line.priority > level { return true }
         guard line.submitter != key.submitter else { return since < instant(of: submitted) }
-        // Other submitters' shares fall as nodes empty for this task, so shares alone would starve
-        // it. Each may overtake it only once, unless their share is under half of `wideShare`.
+        // Ordering by share alone would starve this task, since other submitters' shares fall as
+        // nodes empty to make room for it. So each other submitter may overtake it only once,
+        // unless that submitter's share is under half of `wideShare`.
         let isTheirTurn = theirs <= share && max(since, last) < keptSince ?? now
         return isTheirTurn || 2 * theirs < wideShare
     }

@@ -37,7 +37,8 @@ struct RankQueue: Sendable {
 
     var isEmpty: Bool { places.isEmpty }
 
-    /// The first tasks of all queues, by priority, submission time and ID, so all nodes agree.
+    /// The first `windowCount` tasks of each queue, sorted by priority, submission time and ID, so
+    /// that all nodes get the same order.
     func window(_ table: TaskTable) -> [TaskRecord] {
         lines.flatMap { key, line in line.prefix(Self.windowCount).map { (-key.priority, $0) } }
             .sorted { $0 < $1 }.compactMap { table.record($1.task) }

@@ -7,13 +7,15 @@ import Table
 ///
 /// The `Stealer` queues ranks only to track their delays; it never chooses them.
 struct RankTurn: Sendable {
-    /// The wait before claiming a rank, for each node to which the plan assigned that rank first.
+    /// The delay before this node claims a rank, per node that is ahead of it in the plan for that
+    /// rank.
     static let turnDelay: Duration = .milliseconds(100)
     /// The cap on the sum of `turnDelay` waits.
     static let delayMax: Duration = .seconds(1)
     /// The pause after planning, per unit of `RankPlan.cost`; bounds the planner's CPU use.
     private static let pausePerCost: Duration = .microseconds(10)
-    /// No room is kept for a task during a longer backoff than this, since it may never start.
+    /// The longest restart backoff during which room is kept for a task; a task with a longer
+    /// backoff may never start.
     private static let backoffMax: Duration = .seconds(10)
 
     private var queue = RankQueue()
@@ -134,7 +136,8 @@ struct RankTurn: Sendable {
         return offer.victims.isEmpty ? nil : offer.victims
     }
 
-    /// Whether limits allow all ranks together; always true once the task is claimed.
+    /// Whether the submitter's limits allow all of a task's ranks to run at once; always true once
+    /// the task is claimed.
     private static func isWithinLimits(_ task: TaskRecord, _ stealer: Stealer) -> Bool {
         task.state != .queued
             || stealer.queue.allowances[QueueKey(task.spec).submitter]?

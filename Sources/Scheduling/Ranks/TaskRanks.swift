@@ -60,7 +60,8 @@ package struct TaskRanks: Sendable {
         wake(at: now)
     }
 
-    /// Polls for changes that touch no record: membership, and collection of tasks never seen here.
+    /// Checks for changes that no record update reports: membership changes, and the collection of
+    /// tasks whose records never reached this node.
     package mutating func keepHouse(_ table: TaskTable, at now: Instant) -> [Action] {
         if hasRanks { wake(at: now) }
         return open.keys.filter { table.record($0) == nil }.sorted()

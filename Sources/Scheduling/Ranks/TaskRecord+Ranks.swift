@@ -3,7 +3,8 @@ import Model
 import Table
 
 extension TaskTable {
-    /// The multi-node task of a rank, if the table has it; other records are returned unchanged.
+    /// The record of the multi-node task that a rank belongs to, if the table has it; `record`
+    /// itself if it is not a rank.
     func owner(of record: TaskRecord) -> TaskRecord? {
         record.spec.owningTask.map(self.record) ?? record
     }

@@ -54,7 +54,8 @@ struct BulkCancels: Sendable {
     }
 }
 
-/// One bulk cancel: holds its tasks back on all nodes, flags them in batches, and replies.
+/// One bulk cancel in progress: stops all nodes from claiming the selected tasks, sets the tasks'
+/// cancel flags in batches, and answers the client.
 private struct BulkCancel: Sendable {
     private enum Phase: Equatable, Sendable {
         /// Waiting for peers to confirm that they will not start the selected tasks.
@@ -71,12 +72,15 @@ private struct BulkCancel: Sendable {
 
     /// How many task records a bulk cancel examines at a time.
     private static let pageSize = 1_024
-    /// The wait for peers to confirm a cancel hold, then for cancel flags to reach silent peers.
+    /// How long a bulk cancel waits for peers to confirm that they won't start its tasks.
+    ///
+    /// It waits as long again for the cancel flags to reach the peers that did not confirm.
     private static let peerWait: Duration = .seconds(1)
     /// How long a batch of cancel flags waits for the previous batch to reach the disk.
     private static let diskWait: Duration = .milliseconds(100)
     private static let renewalInterval: Duration = .seconds(1)
-    /// How long nodes hold back a bulk cancel's tasks; the scheduler closes any left after that.
+    /// The longest time for which nodes avoid claiming a bulk cancel's tasks; the scheduler then
+    /// closes those that are still open.
     private static let holdTimeMax: Duration = .seconds(60)
 
     private let selection: CancelSelection
@@ -90,7 +94,8 @@ private struct BulkCancel: Sendable {
     private var due: Instant
     private var nextRenewal: Instant
     private var canceled: [TaskID] = []
-    /// Running tasks, canceled last so that no peer fills their room with a task being canceled.
+    /// The running tasks, which are canceled last; otherwise a peer could use the freed room to
+    /// start a queued task that is about to be canceled.
     private var deferred: [TaskID] = []
     private var unstored: [TaskID] = []
     private var isRefused = false

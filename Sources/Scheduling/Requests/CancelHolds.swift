@@ -1,10 +1,11 @@
 import Model
 import Table
 
-/// Keeps this node from starting tasks that a bulk cancel is about to reach.
+/// Keeps this node from starting tasks that a bulk cancel is about to cancel.
 ///
-/// Cancel flags for many tasks take seconds to spread, while the first canceled tasks already free
-/// their slots. A hold is only in memory, and ends by itself unless it is renewed.
+/// The cancel flags of many tasks take seconds to spread, and meanwhile the first canceled tasks
+/// free room in which the others could start. A hold is not saved to disk, and expires unless it is
+/// renewed.
 package struct CancelHolds: Sendable {
     /// Identifies one bulk cancel's hold on its tasks.
     package struct Key: Hashable, Sendable {
@@ -13,10 +14,12 @@ package struct CancelHolds: Sendable {
     }
 
     private enum Phase: Sendable {
-        /// The hold is starting; its tasks from this ID on may still be in the scheduler's queue.
+        /// The bulk cancel's tasks are being withdrawn from the scheduler's queue; those from this
+        /// ID on may still be queued.
         case withdrawing(from: TaskID?)
         case holding
-        /// The hold has ended; its tasks from this ID on must still be re-offered to the scheduler.
+        /// The bulk cancel no longer blocks claims; its tasks from this ID on are yet to be offered
+        /// to the scheduler again.
         case releasing(from: TaskID?)
     }
 
@@ -49,7 +52,8 @@ package struct CancelHolds: Sendable {
         !holds.isEmpty && holds.values.contains { $0.isInForce && $0.selection.contains(record) }
     }
 
-    /// Starts or renews a hold; `nil` if there are `countMax` holds already.
+    /// Starts or renews a hold, which keeps this node from claiming a bulk cancel's tasks; `nil` if
+    /// there are `countMax` holds already.
     mutating func add(
         _ selection: CancelSelection, from node: NodeID, _ table: TaskTable, at now: Instant
     ) -> [Action]? {

@@ -160,7 +160,8 @@ package struct PendingWrites: Sendable {
     /// The local disk holds this node's changes to the task.
     package mutating func storedLocally(_ task: TaskID, _ table: TaskTable) -> [Action] {
         let cancels = answerCancels(of: task, table)
-        // Answer pause requests only after the last write, since an earlier one may lack the pause.
+        // Answer pause requests only when no write is pending, since an earlier write may not
+        // include the pause.
         guard pauses[task] != nil, !table.isStoring(task) else { return cancels }
         return cancels + answerPauses(of: task, .accepted)
     }
@@ -176,7 +177,8 @@ package struct PendingWrites: Sendable {
         return refusals + timer + [.table(.secure(task, wantedCopies: 1))]
     }
 
-    /// Refuses a task's submissions, because no disk is known to hold it or will store it.
+    /// Refuses the pending requests to submit a task, because saving the task failed and no peer is
+    /// known to have stored it.
     package mutating func submissionFailed(_ task: TaskID, reason: String) -> [Action] {
         let refusal = Refusal(
             .storage,
@@ -195,7 +197,8 @@ package struct PendingWrites: Sendable {
 
     /// Answers the clients whose wait for other nodes to store a task has timed out.
     ///
-    /// A submission is acknowledged with the copies that exist. A cancel on no disk is refused.
+    /// A submission is acknowledged with the number of copies made so far. A cancel is refused if
+    /// no node has saved it.
     mutating func ackWaitEnded(_ task: TaskID, at now: Instant) -> [Action] {
         let refusals = unstoredCancels.contains(task) ? refuseCancels(of: task) : []
         guard let pending = submissions[task] else { return refusals }

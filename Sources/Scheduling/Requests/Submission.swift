@@ -32,7 +32,8 @@ struct Submission: Sendable {
         if let known { (resolved.submitter, resolved.account) = (known.submitter, known.account) }
         if let known { resolved.submittingTask = known.submittingTask }
         if let known { resolved.hasTrustedSubmitter = known.hasTrustedSubmitter }
-        // A resubmission must match the stored spec, in which older nodes record no sketches.
+        // Reuse the stored sketches: a resubmission must match the stored spec, which has none if
+        // an older node accepted it.
         resolved.sketches = known?.sketches ?? (features.isOpen(.release3) ? resolved.sketches : [])
         if let known { resolved.dataHolders = known.dataHolders }
         if let first = known?.schedule {

@@ -3,7 +3,8 @@ import Execution
 import Model
 import Table
 
-/// Decides which tasks may use kept room: those that will be gone when it is needed.
+/// Decides which tasks may use kept room: those that will have vacated the room by the time it is
+/// needed.
 ///
 /// Source: Lifka, "The ANL/IBM SP Scheduling System" (JSSPP 1995).
 struct Backfill {
@@ -13,7 +14,8 @@ struct Backfill {
         case comesFirst
         /// The task is preempted when the room is needed.
         case givesWay
-        /// The task's timeout ends before the room is needed, if it starts by this time.
+        /// The task may use the kept room if it starts by this time, so that its timeout ends
+        /// before the room is needed.
         case startsBy(Instant)
     }
 
@@ -21,7 +23,8 @@ struct Backfill {
     static let fetchTime: Duration = .seconds(120)
     /// The extra time assumed for a multi-node task to claim its ranks and start them together.
     static let rankTime: Duration = .seconds(10)
-    /// The longest grace period of a task that may use room kept for ranks; it delays every rank.
+    /// The longest grace period that a preemptible task may have if it is to use room kept for a
+    /// multi-node task, since all ranks must wait for it to exit.
     static let graceMax: Duration = .seconds(120)
 
     let kept: KeptRoom
@@ -49,7 +52,7 @@ struct Backfill {
         return needsNothing && spec.dependencies.isEmpty ? rankTime : fetchTime
     }
 
-    /// Whether the task could be stopped for the one that the room is kept for.
+    /// Whether the task for which room is kept could preempt `record`.
     private func givesWay(_ record: TaskRecord) -> Bool {
         let spec = record.spec
         guard spec.isPreemptible else { return false }

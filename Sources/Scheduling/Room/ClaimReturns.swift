@@ -3,17 +3,21 @@ import Gossip
 import Model
 import Table
 
-/// Releases unstarted claims whose tasks should start elsewhere or later.
+/// Releases claims whose tasks have not started, and should start elsewhere or later.
 ///
-/// A backfilled task must not start so late that it delays the task that the room is kept for. A
-/// preemptor need not wait for its victims' grace period once a node has become free.
+/// A backfilled task that starts too late would delay the task for which the room is kept. A
+/// preemptor can move to a node that has become free, instead of waiting for its victims to exit.
 struct ClaimReturns: Sendable {
-    /// The most times in a row that a claim is released for a peer, which may only seem to be free.
+    /// How many times in a row a task's claim may be released so that a free peer can run it.
+    ///
+    /// A limit is needed because the peer may only appear to be free.
     static let movesMax = 4
 
     /// When each backfilled task must have started.
     private var deadlines: [TaskID: Instant] = [:]
-    /// The unstarted claims that a free peer could take; released if still so at the next review.
+    /// The claims whose tasks have not started here and could start on a free peer.
+    ///
+    /// A claim is released when two reviews in a row find it movable.
     private var movable: Set<ContainerID> = []
 
     /// Sets the deadline by which a task in kept room must start.

@@ -11,19 +11,21 @@ package struct KeptRoom: Sendable {
     var key: QueueKey
     /// The waiting task's priority after ageing; tasks with a higher one may use the room.
     package var level: Int
-    /// When a backfilled task must have ended.
+    /// The deadline by which backfilled tasks must end.
     ///
-    /// It is never postponed, or a chain of backfilled tasks could extend it for ever.
+    /// It only moves earlier; otherwise a chain of backfilled tasks could extend it for ever.
     var backfillEnd = Instant.distantFuture
 
-    /// The latest start at which a task would time out by `backfillEnd`; `nil` without a timeout.
+    /// The latest time at which a task can start so that its timeout and grace period end by
+    /// `backfillEnd`; `nil` if it has no timeout.
     func startDeadline(of spec: TaskSpec) -> Instant? {
         spec.timeout.map { backfillEnd - ($0 + spec.grace) }
     }
 
-    /// Whether a task with this priority and dominant share outranks the one the room is kept for.
+    /// Whether a task with this priority and dominant share outranks the task for which room is
+    /// kept.
     ///
-    /// At equal priority, `share` must be less than half that of the waiting task's submitter.
+    /// At equal priority, `share` must be less than half the share of the waiting task's submitter.
     /// Otherwise two submitters could take turns, and the kept room would never grow.
     func isOutranked(byPriority priority: Int32, share: Double, _ shares: ClusterShares) -> Bool {
         guard Int(priority) == level else { return Int(priority) > level }
@@ -35,7 +37,7 @@ package struct KeptRoom: Sendable {
 package struct PassedTask: Hashable, Sendable {
     let task: TaskID
     let resources: Resources
-    /// The task's aged priority; tasks with a higher one may use its room.
+    /// The task's priority after ageing; tasks of higher priority may use the room kept for it.
     var level = 0
     var waited = Duration.zero
     /// How many tasks of the same queue and size are overtaken, including this one.
@@ -43,7 +45,8 @@ package struct PassedTask: Hashable, Sendable {
 
     /// How long tasks of equal priority may overtake a task before room is kept for it.
     static let lead: Duration = .seconds(30)
-    /// How long an overtaken task waits before a second node also keeps room for it.
+    /// How long a large task that smaller ones overtake must wait before a second node also keeps
+    /// room for it.
     static let firstJoin: Duration = .seconds(120)
 
     /// How many nodes should keep room: one per overtaken task, plus more as the wait grows.
@@ -56,7 +59,8 @@ package struct PassedTask: Hashable, Sendable {
 }
 
 extension PassedTask {
-    /// A queue that would be served first if its tasks queued by `cutoff` fit on this node.
+    /// A queue that would be served first if its tasks fit on this node; only tasks that were
+    /// queued by `cutoff` count.
     private typealias Line = (line: Int, level: Int, since: Instant, cutoff: Instant)
 
     /// The queued tasks of at least `priority` that do not fit into `room`.
@@ -72,9 +76,10 @@ extension PassedTask {
         return oldest(of: ahead, in: lines, room: room, at: now)
     }
 
-    /// The tasks that do not fit into `room` and that a claim from the queue `next` would overtake.
+    /// The tasks that do not fit into `room` and would be overtaken if this node claimed from the
+    /// queue `next`.
     ///
-    /// They are the older tasks in that queue, and the tasks of the queues that outrank it.
+    /// These are the older tasks in `next`, and the tasks in queues that outrank `next`.
     static func all(
         in lines: inout QueueLines, before next: LineOrder.Entry, _ order: LineOrder,
         priorityMin: Int, lead: Duration, room: Resources, capacity: Resources, at now: Instant

@@ -2,7 +2,8 @@ import Gossip
 import Messaging
 import Model
 
-/// Gossips which task this node keeps room for, and which task fits it only according to the table.
+/// Gossips which task this node keeps room for, and which task it cannot fit although the task
+/// table shows room.
 ///
 /// Announcements are written to every node's disk, so they are rate-limited, more strictly in a
 /// larger cluster.

@@ -25,13 +25,15 @@ package struct RoomForecast {
     let blockedTime: Duration
     /// The tasks without a timeout that must end to make room.
     let untimedTasks: [TaskID]
-    /// How many tasks block the room for an unknown time: `untimedTasks`, plus any queued ahead.
+    /// The number of waits of unknown length before the room is free: one for each of
+    /// `untimedTasks`, and one more if tasks are queued ahead.
     let unknownCount: Int
     /// The time until the latest timeout among the tasks that must end to make room.
     let timedWait: Duration
-    /// How long other keepers may backfill their kept room until this node has room too.
+    /// The time until this node has room, during which the task's other keepers may backfill their
+    /// kept room.
     ///
-    /// It excludes tasks' set-up times, or each backfilled task would extend it.
+    /// Set-up times are excluded, since each backfilled task would otherwise extend this time.
     let lendingTime: Duration
     /// The longest grace period of the tasks that may have to be stopped.
     let victimGrace: Duration
@@ -41,7 +43,8 @@ package struct RoomForecast {
 
     /// A task without a timeout is assumed to run this much longer, plus an eighth of its age.
     ///
-    /// A node with fewer tasks without a timeout thus ranks better, unless those are very old.
+    /// A node is thus preferred for keeping room if it runs fewer tasks without a timeout, unless
+    /// they are very old.
     private static let guessMin: Duration = .seconds(600)
     /// Caps the age-based part of a task's guessed remaining time, in case a peer's clock is wrong.
     private static let guessMax: Duration = .seconds(30 * 86_400)

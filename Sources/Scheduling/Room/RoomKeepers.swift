@@ -75,7 +75,8 @@ package struct RoomKeepers {
         return open > 0
     }
 
-    /// Whether to go on keeping room: the task can still fit, and this is a top-`count` keeper.
+    /// Whether this node should go on keeping room for a task: the task can still fit here, and
+    /// this node is among its best `count` keepers.
     func mayStay(for record: TaskRecord, among count: Int) -> Bool {
         let field = field(for: record)
         guard let own = field.own else { return false }

@@ -11,7 +11,9 @@ struct RoomPlanner: Sendable {
     /// How often a node that keeps room checks that it still should.
     private static let checkInterval: Duration = .seconds(5)
 
-    /// Starts or stops keeping room; call it before claiming, with the tasks to be overtaken.
+    /// Decides whether to start or stop keeping room.
+    ///
+    /// Call it before claiming; `passed` are the tasks that the claims would overtake.
     mutating func review(
         _ passed: [PassedTask], _ stealer: inout Stealer, _ keepers: RoomKeepers,
         _ arrays: TaskArrays, at now: Instant

@@ -9,7 +9,7 @@ package struct RoomReservation: Sendable {
     /// A node that will have room if it claims no new tasks.
     typealias Prospect = (node: NodeID, forecast: RoomForecast)
 
-    /// For each keeper, when a task that uses its room must have ended.
+    /// For each node that keeps room, the deadline by which its backfilled tasks must end.
     package private(set) var backfillEnds: [NodeID: Instant] = [:]
     /// The time by which timeouts guarantee enough room, and the node that frees its room last.
     package private(set) var promise: (time: WallTime, node: NodeID)?
@@ -29,8 +29,8 @@ package struct RoomReservation: Sendable {
         // `surest` and `soonest` are the same nodes if all tasks have a timeout, or none has.
         let surest = sorted { ($0.unknownCount, $0.timedWait) }.prefix(count)
         var soonest = sorted { (0, $0.agelessEstimate) }.prefix(count)
-        // Prefer the nodes in `surest` if those in `soonest` are uncertain only because of queued
-        // tasks, whose run time the estimates omit.
+        // Use `surest` if only queued tasks make the forecasts of the `soonest` nodes uncertain,
+        // since the estimates omit queued tasks' run time.
         if soonest.allSatisfy(\.forecast.untimedTasks.isEmpty),
             surest.allSatisfy({ $0.forecast.limit != nil })
         {
@@ -62,7 +62,8 @@ package struct RoomReservation: Sendable {
         lendingEnd = wall + min(lending, lendingMax ?? lending)
     }
 
-    /// The longest timeout with which a task could backfill the kept room now; negative if none.
+    /// The longest timeout that would let a task backfill the kept room now; negative if no timeout
+    /// is short enough.
     package func timeoutMax(for task: TaskRecord, at wall: WallTime) -> Duration {
         lendingEnd - wall - task.spec.grace - Backfill.setUpTime(onSeveralNodes: task)
     }

@@ -23,7 +23,8 @@ struct RunCalendar: Equatable, Sendable {
         first = expression.count(after: LocalMinute(0), through: start) + 1
     }
 
-    /// The calendar of the extra runs in an hour that a clock change repeats, from `match` on.
+    /// The calendar of the extra runs in an hour that daylight saving repeats, starting at the
+    /// minute `match`.
     func repeats(from match: LocalMinute) -> RunCalendar {
         let names = RunNames(schedule: names.schedule, areRepeats: true)
         return RunCalendar(names, expression, start: LocalMinute(match.value - 1))
@@ -34,15 +35,15 @@ struct RunCalendar: Equatable, Sendable {
         sequence < first ? nil : expression.match(sequence - first + 1, after: start)
     }
 
-    /// How many runs are due from the run at `due` through `last`.
+    /// The number of runs with due times in `due...last`; `due` must be a run's due time.
     func count(from due: LocalMinute, through last: LocalMinute) -> UInt64 {
         last < due ? 0 : expression.count(after: due, through: last) + 1
     }
 
-    /// The earliest run from `sequence` on that still holds back the schedule's later runs.
+    /// The earliest run from `sequence` on that still blocks the schedule's later runs.
     ///
-    /// Closed, skipped and collected runs hold back nothing, nor do started runs if overlap is
-    /// allowed. None of those runs can begin a new `RunSkip` that would cover the returned run.
+    /// Closed, skipped and collected runs block nothing, nor do started runs if overlap is allowed.
+    /// Passing over them is safe, since they can no longer cause later runs to be skipped.
     func firstUnsettled(from sequence: UInt64, isOverlapAllowed: Bool, _ table: TaskTable)
         -> UInt64
     {

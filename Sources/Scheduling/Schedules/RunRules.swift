@@ -26,10 +26,10 @@ struct PlannedRun {
     var due: DueTime { DueTime(minute, isRepeat: calendar.names.areRepeats) }
 }
 
-/// Decides whether an unclaimed run starts, waits or is skipped.
+/// Decides whether a schedule's unclaimed run starts, waits or is skipped.
 ///
-/// A run gets a record once no earlier run blocks it. Each node still checks by the agreed time
-/// that the run is due, both when it offers the run and when the lock grants it.
+/// A run gets a record once no earlier run blocks it. Each node still checks that most clocks have
+/// passed the run's due time, both when it offers the run and when the lock grants the claim.
 struct RunRules {
     let schedule: TaskRecord
     let policy: ScheduleSpec
@@ -53,10 +53,12 @@ struct RunRules {
         return time == nil ? "this node's clock is not known to agree with most others" : nil
     }
 
-    /// The schedule's next run, given the calendar's `firstUnsettled` run `sequence`.
+    /// The schedule's next run, where `sequence` is the run number that the calendar's
+    /// `firstUnsettled` returned.
     ///
-    /// When daylight saving repeats an hour, its extra runs may precede run `sequence`. They count
-    /// as over once run `sequence` has a record, even on a node with different time zone data.
+    /// When daylight saving repeats an hour, the extra runs of that hour may come before run
+    /// `sequence`. They are ignored once run `sequence` has a record, even on a node with different
+    /// time zone data.
     func nextRun(from sequence: UInt64, isOverlapAllowed: Bool) -> PlannedRun? {
         guard let minute = calendar.due(sequence) else { return nil }
         let run = PlannedRun(calendar: calendar, sequence: sequence, minute: minute)
@@ -80,7 +82,8 @@ struct RunRules {
         }
         let (dueTime, pause) = (zone.instant(of: due), schedule.pause)
         let wasPaused = !pause.isPaused && dueTime <= pause.resumed
-        // Skip only up to the edge of a repeated (DST) hour, whose runs are numbered separately.
+        // End the range of skipped runs at the boundary of an hour that daylight saving repeats,
+        // since the repeated runs are numbered separately.
         let last = timetable.lastInRow(from: due, at: wasPaused ? min(time, pause.resumed) : time)
         let count = calendar.count(from: due.minute, through: last.minute)
         if pause.isPaused || wasPaused, !mutation.isOn(.firesPausedRuns) {
@@ -94,8 +97,9 @@ struct RunRules {
                 wasBlocked(since: dueTime) ? .overlap : missed > 0 ? .missed : .deadline
             return skip(cause, count: max(missed, 1), from: run)
         }
-        // Check for overlap anyway: nodes with different time zone data may order a repeated hour's
-        // runs differently, and two nodes that accepted the schedule may differ on run 1.
+        // Check for overlap even though runs are created in order. Nodes with different time zone
+        // data may order the runs of a repeated DST hour differently, and two nodes that accepted
+        // the same schedule may disagree on its first run.
         return waitForOverlap {
             $0.due == nil || $0.due?.isRepeat != due.isRepeat && $0.latestAttempt != nil
                 || $0.id != run.id && !$0.awaitsVerdict && !mutation.isOn(.startsOverlappingRuns)
@@ -107,8 +111,8 @@ struct RunRules {
         waitForOverlap { $0.latestAttempt != nil || $0.due == nil && $0.id < run.id }
     }
 
-    /// When the verdict on a scheduled run changes by time alone: at its due time, its deadline, or
-    /// the next due time.
+    /// The next time at which a scheduled run's verdict can change without any event: its due time,
+    /// its deadline, or the next run's due time.
     func nextChange(ofRunDue due: DueTime) -> WallTime? {
         guard let zone, !isRemoved else { return nil }
         guard let time else { return Schedules.onceClocksAgree }
@@ -140,9 +144,10 @@ struct RunRules {
         .skip(RunSkip(why, count: min(count, gap(from: run) ?? count)))
     }
 
-    /// How many runs can be skipped from `run` on, up to a later run that is recorded or collected.
+    /// How many runs can be skipped from `run` on before reaching a run that has a record or was
+    /// collected; `nil` if there is no such run.
     ///
-    /// That later run exists only if two nodes accepted the schedule with different start times.
+    /// Such a run exists only if two nodes accepted the schedule with different start times.
     private func gap(from run: TaskRecord) -> UInt64? {
         let origin = run.birth.origin
         let recorded = table.runs(of: schedule.id).map(\.birth).filter { $0.origin == origin }

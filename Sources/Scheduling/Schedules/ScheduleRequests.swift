@@ -5,8 +5,9 @@ import Table
 
 /// Turns clients' requests about schedules into submissions and changes of the table.
 ///
-/// Adding or resuming a schedule records the current time, so it waits until fresh clock readings
-/// agree. A fast clock would suppress future runs, and a slow one would start past runs.
+/// A request to add or resume a schedule records the current time, so it waits until the nodes'
+/// clocks are known to agree. A fast clock would suppress future runs, and a slow one would start
+/// past runs.
 struct ScheduleRequests: Sendable {
     enum Plan {
         case submit(TaskSpec, id: TaskID?, ack: AckLevel)

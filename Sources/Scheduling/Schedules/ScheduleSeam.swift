@@ -10,7 +10,8 @@ package enum ScheduleRequest: Sendable {
     case pause(TaskID)
     /// Start the runs that are due from now on; answered once the change is on this node's disk.
     case resume(TaskID)
-    /// End a schedule, but not its started runs; answered once the change is on this node's disk.
+    /// End a schedule, but let runs that have started finish; answered once the change is on this
+    /// node's disk.
     case remove(TaskID)
     /// Submit an extra run; answered like `NodeRequest.submit`.
     case runNow(TaskID, id: TaskID?, ack: AckLevel)
@@ -46,6 +47,7 @@ package struct ScheduleStatus: Hashable, Sendable {
     package var lastRun: LastRun?
     /// The runs that have not ended, manual ones too, in rising order.
     package var openRuns: [TaskID]
-    /// Why this node starts none of the schedule's runs, a pause aside; `nil` if it can start them.
+    /// Why this node cannot start the schedule's runs, even if the schedule is not paused; `nil` if
+    /// it can.
     package var obstacle: String?
 }

@@ -22,7 +22,7 @@ package struct Schedules: Sendable {
     static let onceClocksAgree = WallTime(milliseconds: 0)
     /// An alarm time that is never reached, used to keep polling the peers' clocks.
     static let never = WallTime(milliseconds: 1 << 48)
-    /// How many schedules one event serves; the rest follows after a millisecond.
+    /// The most schedules that are processed per event; the rest follow a millisecond later.
     private static let stepsMax = 64
     /// The most skipped runs that are reported to the lock at once.
     private static let reportedRunsMax = 4_096
@@ -51,15 +51,18 @@ package struct Schedules: Sendable {
 
     // MARK: Events
 
-    /// Queues a schedule for `step` after its record, or a run's, changed or was granted.
+    /// Queues a schedule for `step` when its record or a run's record changes, or the lock grants a
+    /// claim on one of them.
     ///
-    /// Grants count because a released claim changes no record, yet the run must be offered again.
+    /// Grants are included because releasing the claim changes no record, yet the run must then be
+    /// offered again.
     package mutating func changed(_ task: TaskID, _ table: TaskTable) {
         guard isEnabled, let record = table.record(task),
             record.spec.scheduleRole != nil
         else { return }
         if let schedule = record.spec.schedule {
-            // The spec may have changed: of two submissions with one ID, the merge keeps one.
+            // The spec may have changed, since merging two submissions with the same ID keeps only
+            // one of them.
             let calendar = RunCalendar(task, schedule)
             if calendar != tracked[task]?.calendar { tracked[task] = calendar.map { .init($0) } }
         }
@@ -106,10 +109,12 @@ package struct Schedules: Sendable {
         return []
     }
 
-    /// Whether a run's granted claim may be used, and the outcome if the run is only to be closed.
+    /// Whether this node may use its claim on a schedule's run, and the outcome to close the run
+    /// with if it must not start.
     ///
-    /// A run is claimed before it is skipped, as only the claim's attempt count proves that it
-    /// never started. Otherwise a run that started and lost its node could be closed as skipped.
+    /// Even a run that will be skipped is claimed first, since only the claim's attempt count
+    /// proves that it never started. Otherwise a run that started and lost its node could be closed
+    /// as skipped.
     func use(
         ofClaimOn record: TaskRecord?, _ count: AttemptCount, _ table: TaskTable,
         _ context: @autoclosure () -> ScheduleContext

@@ -98,6 +98,7 @@ extension TaskSpec {
 }
 
 extension ScheduleSpec {
-    /// The shortest start deadline; a run is a few seconds late if its first-choice node is down.
+    /// The shortest start deadline that a schedule may set, since a run starts a few seconds late
+    /// if its first-choice node is down.
     fileprivate static let deadlineMin: Duration = .seconds(10)
 }

@@ -20,9 +20,11 @@ struct TrackedSchedule: Sendable {
         }
     }
 
-    /// The delay before a backup node acts for a schedule, per doubling of its ring position.
+    /// The unit of a backup node's delay before it acts for a schedule; the delay is about this
+    /// times log₂ of the node's position in the candidate ring.
     private static let backupDelay: Duration = .seconds(1)
-    /// How long a manual run waits if overlap is forbidden, so that nodes see competing runs.
+    /// How long a manual run is delayed if its schedule forbids overlap, so that news of any
+    /// competing run can arrive first.
     static let manualRunDelay: Duration = .seconds(2)
 
     let calendar: RunCalendar
@@ -60,7 +62,8 @@ struct TrackedSchedule: Sendable {
         let isOverlapAllowed =
             rules.policy.overlap == .allow || context.mutation.isOn(.startsOverlappingRuns)
         next = calendar.firstUnsettled(from: next, isOverlapAllowed: isOverlapAllowed, rules.table)
-        // Wait for the time zone: runs of a repeated DST hour may be next, if only to be closed.
+        // Wait until the time zone is loaded: the next run may be in an hour that daylight saving
+        // repeats, and needs a record even if it is only to be closed.
         guard rules.policy.repeatsAfter == nil || !rules.awaitsZone else { return step }
         if let run = rules.nextRun(from: next, isOverlapAllowed: isOverlapAllowed),
             !(rules.isRemoved && context.mutation.isOn(.removesScheduleOnFlag))
@@ -92,9 +95,9 @@ struct TrackedSchedule: Sendable {
 
     /// Writes the record of the schedule's next run once that run is due.
     ///
-    /// A paused schedule writes nothing; on resume, one skip covers the missed runs. A removed
-    /// schedule writes its next run at once, so the run can be closed before a stale node starts
-    /// it.
+    /// Nothing is written while the schedule is paused; on resume, the missed runs are skipped
+    /// together. If the schedule was removed, the run is written at once, so that it can be closed
+    /// before a node that is unaware of the removal starts it.
     private mutating func write(
         _ run: PlannedRun, _ rules: RunRules, _ context: ScheduleContext, _ step: inout Step
     ) {

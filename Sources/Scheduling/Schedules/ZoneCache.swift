@@ -36,7 +36,7 @@ struct ZoneCache: Sendable {
         return [.timer(.schedules(.zone(name)), due: expires)]
     }
 
-    /// Asks for a zone again, or forgets it if no schedule uses it any more.
+    /// Reloads an expired time zone, or forgets it if no schedule uses it any more.
     mutating func expired(_ name: String, isUsed: Bool, at now: Instant) -> [Action] {
         guard let expires = entries[name]?.expires, expires <= now else { return [] }
         entries[name]?.expires = nil

@@ -12,7 +12,8 @@ struct ClaimDelays {
     let membership: Membership
     let now: Instant
 
-    /// How long other nodes let the responsible node close or release an ended or canceled task.
+    /// How long other nodes wait before they step in to close an ended or canceled task, which
+    /// gives the responsible node time to close or release it.
     private static let closeWait: Duration = .seconds(2)
     /// How long nodes wait for a dead holder's session to expire before they ask for its task.
     ///
@@ -29,9 +30,10 @@ struct ClaimDelays {
     ) {
         switch denial {
         case .heldBy(let holder, let token, let retryAfter):
-            // The lock says held but the table says queued, so the claim or its release is still
-            // replicating. Retry soon, since a release does not change the table. But a task with
-            // `--on-partition wait` may stay held for days, as by a duplicated node's original.
+            // The lock reports the task as held while the table shows it as queued, so the claim or
+            // its release is still replicating. Retry soon, since a release does not change the
+            // table. The exception is `--on-partition wait`: such a claim may last for days, for
+            // example if this is a duplicate of the node that holds it.
             if let record, record.state == .queued, record.spec.onPartition != .wait {
                 let delay = min(retryAfter, closeDelay(of: task, stealer))
                 return stealer.denied(task, retryAfter: delay, at: now)
@@ -50,8 +52,8 @@ struct ClaimDelays {
         _ record: TaskRecord, onlyCloses: Bool, _ stealer: inout Stealer
     ) {
         let task = record.id
-        // If this node's own attempt ended before a daemon restart, close it without delay: the
-        // lock grants the task to other nodes as soon as the old lease is over.
+        // If this node's own attempt ended before a daemon restart, close the task without delay,
+        // since the lock can grant it to other nodes as soon as the old lease is over.
         let isOwnEnd = record.state.isTerminal && record.latestAttempt?.node == node
         if onlyCloses, !isOwnEnd {
             stealer.postpone(task, until: now + closeDelay(of: task, stealer))
@@ -86,7 +88,8 @@ struct ClaimDelays {
         Self.closeWait * (1 + Int(stealer.lag(for: task)))
     }
 
-    /// The delay before asking for a task that waits for its absent holder; zero for other tasks.
+    /// How long to wait before asking for a task whose claim is waiting for its absent holder to
+    /// return; zero for other tasks.
     func absenceDelay(
         of record: TaskRecord, heldBy holder: NodeID, _ token: FencingToken,
         _ stealer: Stealer
@@ -103,7 +106,8 @@ struct ClaimDelays {
         return Self.absenceDelay(atPlace: stealer.ring.place(for: record.id))
     }
 
-    /// The delay between requests for a task whose holder is unreachable, at ring position `place`.
+    /// How long the node at ring position `place` waits between claim requests for a task whose
+    /// holder is unreachable.
     ///
     /// The holder may stay away indefinitely. Later positions wait longer, so the request rate
     /// barely grows with the cluster, yet some node with room asks soon.

@@ -1,19 +1,20 @@
 import Content
 import Model
 
-/// How long a node that lacks a task's data leaves the task to nodes that may have it.
+/// How long a node that lacks a task's data waits before claiming it, so that a node with the data
+/// can claim it first.
 ///
 /// The delay is the estimated fetch time, up to a bound, so waiting in vain at most doubles the
-/// cost. It counts from when the task became claimable, so a backlog gets no delay, and a long
-/// array spreads to all nodes. Beyond a few seconds it lasts only as long as `DataWaits` expects a
-/// node with the data to take the task.
+/// cost. The delay starts when the task becomes claimable, so a backlog is not delayed, and a long
+/// array spreads to all nodes. After a few seconds, the node keeps waiting only while `DataWaits`
+/// expects a node with the data to take the task.
 ///
 /// Source: Zaharia et al., "Delay Scheduling" (EuroSys 2010).
 struct DataDelay {
     /// The assumed speed of a fetch: about that of gigabit Ethernet.
     static let bytesPerSecond = Double(100 << 20)
 
-    /// An estimate of what the node would have to fetch, without small trees and images.
+    /// The estimated bytes that the node must fetch for a task, ignoring small trees and images.
     private let missingBytes: Double
     /// The tree with the most missing bytes, and the time to fetch them.
     private(set) var largest: (tree: FileTree, fetchTime: Duration)?

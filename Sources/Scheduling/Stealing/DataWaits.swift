@@ -4,11 +4,13 @@ import Gossip
 package import Model
 import Table
 
-/// Prolongs a `DataDelay` while a node with a task's data could start it before a fetch would end.
+/// Delays this node's claim on a task while a node that has the task's data could start it before
+/// this node could fetch the data.
 ///
-/// The forecast uses only the task table. A node has the data if the task's spec lists that node,
-/// or if it has run a task with that data. A running task is expected to take the average run time;
-/// if it is overdue, or there is no average, twice its time so far. Source: decision 119.
+/// The wait extends the task's `DataDelay`, and is forecast from the task table alone. A node has
+/// the data if the task's spec lists that node, or if the node has run a task with that data. A
+/// running task is expected to take the average run time; if it is overdue, or there is no average,
+/// twice its time so far. Source: decision 119.
 package struct DataWaits: Sendable {
     /// What is known about the tasks that use one tree, or similar versions of it.
     private struct History: Sendable {
@@ -22,7 +24,8 @@ package struct DataWaits: Sendable {
     private struct Wait: Sendable {
         let tree: BlobDigest
         let family: UInt32
-        /// When this node would have had the data, had it fetched instead of waiting.
+        /// The latest end of the wait for a node with the task's data: normally the time by which
+        /// this node could have fetched the data itself.
         let end: Instant
         /// Whether the tree does not fit on this node's disk, so any node that has it is better.
         var lacksRoom = false
@@ -40,10 +43,12 @@ package struct DataWaits: Sendable {
     /// When tasks' waits for the nodes that have their data are next reviewed and renewed.
     package private(set) var nextReview: Instant?
 
-    /// How long each renewal delays a task whose data is elsewhere; without one, the delay ends.
+    /// How far each review postpones claiming a task whose data is on another node; the delay
+    /// lapses unless a later review renews it.
     static let renewal: Duration = .seconds(2)
     private static let reviewInterval: Duration = .seconds(1)
-    /// The most tasks whose delay for missing data is prolonged; others wait only a few seconds.
+    /// The most tasks that may wait long for a node that has their data; further tasks wait only a
+    /// few seconds.
     private static let waitsMax = 1_024
     private static let historiesMax = 256
     /// The most nodes that are remembered as having run tasks with one tree.
@@ -82,7 +87,9 @@ package struct DataWaits: Sendable {
         histories[oldest.key] = nil
     }
 
-    /// Starts a task's or array's one wait for the nodes with its data; not for multi-node tasks.
+    /// Starts waiting for the nodes that have a task's or array's data to claim it.
+    ///
+    /// Each task or array waits at most once, and a multi-node task never does.
     mutating func begin(_ task: TaskID, _ spec: TaskSpec, _ delay: DataDelay, at now: Instant) {
         guard let (tree, fetchTime) = delay.largest, !spec.spansNodes, waits[task] == nil,
             waits.count < Self.waitsMax, case let length = min(fetchTime, policy.dataDelayMax),
@@ -110,9 +117,10 @@ package struct DataWaits: Sendable {
     /// Forgets a task that has been claimed or has ended.
     mutating func forget(_ task: TaskID) { if !waits.isEmpty { waits[task] = nil } }
 
-    /// Ends each wait for a node with a task's data if fetching the data is now faster.
+    /// Stops leaving a task to the nodes that have its data if fetching the data here is now
+    /// faster.
     ///
-    /// The result lists the tasks and arrays that keep waiting.
+    /// The result lists the tasks and arrays that this node still leaves to those nodes.
     mutating func review(
         _ holders: HolderIndex, _ arrays: TaskArrays, _ content: ContentService, _ table: TaskTable,
         _ membership: Membership, wall: WallTime, at now: Instant
@@ -148,7 +156,7 @@ package struct DataWaits: Sendable {
         return held
     }
 
-    /// How many tasks with this spec the nodes with the data can start before `wait` ends.
+    /// How many tasks like `spec` could start on the nodes that have their data before `wait` ends.
     private func startCount(
         of spec: TaskSpec, _ wait: Wait, in openings: [Opening], at now: Instant
     )
@@ -190,7 +198,7 @@ package struct DataWaits: Sendable {
         return (Double(report.status.counts[.queued] ?? 0) / Double(array.chunkSize)).rounded(.up)
     }
 
-    /// How many tasks with this demand fit into some room, with fractions.
+    /// How many tasks with this demand fit into `room`, not rounded to a whole number.
     private static func count(of demand: Resources, in room: Resources) -> Double {
         let pairs =
             [(Double(demand.cpuMillis), Double(room.cpuMillis))]

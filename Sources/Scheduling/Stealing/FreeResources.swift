@@ -23,9 +23,11 @@ struct FreeResources: Sendable {
     /// The backoffs since the node last created a container.
     private var backoffCount = 0
 
-    /// The load added while tasks are unmeasured or non-Magpie programs run.
+    /// A fixed amount added to the node's load while it runs unmeasured tasks or non-Magpie
+    /// programs.
     ///
-    /// With it, even one busy core delays a claim by more than one stealing rank does.
+    /// Even one busy core thus lengthens the steal delay by more than the gap between two stealing
+    /// ranks.
     private static let loadStep = 0.25
 
     init(capacity: Resources) {
@@ -50,9 +52,9 @@ struct FreeResources: Sendable {
 
     /// Records the driver's report of the machine's free memory and disk.
     ///
-    /// A new task's memory looks available until it is allocated, so the minimum of the recent
-    /// `memoryForTasks` is used. A task's unused reservation thus counts only once all recent
-    /// reports include the task.
+    /// Memory that a new task has reserved but not yet allocated looks free, so the node uses the
+    /// lowest recent value of `memoryForTasks`. That memory thus counts as free only once all
+    /// recent reports include the task.
     mutating func felt(_ pressure: MachinePressure) {
         self.pressure = pressure
         reportCount += 1
@@ -100,7 +102,8 @@ struct FreeResources: Sendable {
     func room(freeing freed: Resources = .zero) -> Resources {
         var room = room(beside: taken.left(after: freed))
         guard let pressure else { return room }
-        // Don't add reservations released since the free-memory report: they may have been unused.
+        // Don't count reservations released since the free-memory report as extra free memory,
+        // since their tasks may never have used that memory.
         let reported = Resources(cpuMillis: 0, memoryBytes: pressure.memoryAvailableBytes)
         let available = (reported + freed).memoryBytes
         room.memoryBytes = min(room.memoryBytes, available - min(available, newlyReservedBytes))

@@ -10,7 +10,8 @@ package struct HolderIndex: Sendable {
         package var count = 0
         /// Thousandths of cores; 64 bits, so that peers' records can't overflow the sum.
         var cpuMillis: UInt64 = 0
-        /// Bytes of memory; overflow is harmless, since each addition is subtracted again.
+        /// The total memory; wrapping on overflow is harmless, since all that is added is later
+        /// subtracted.
         var memoryBytes: UInt64 = 0
         /// Named resources.
         var counts = ResourceCounts()
@@ -89,9 +90,10 @@ package struct HolderIndex: Sendable {
         if holders[task]?.node == node { exited.insert(task) }
     }
 
-    /// The submitters' shares, not counting this node's tasks whose programs have exited.
+    /// The submitters' dominant shares, not counting this node's tasks whose programs have exited.
     ///
-    /// Otherwise a whole-node task would still count against its submitter when the node is free.
+    /// Otherwise a task that filled the node would still count against its submitter while the node
+    /// chooses its next task.
     var liveShares: ClusterShares {
         var live = shares
         for task in exited {

@@ -5,10 +5,11 @@ import Messaging
 package import Model
 package import Table
 
-/// Computes how long the cluster waits for a paused attempt before the lock's leader drops it.
+/// Computes how long the cluster waits for a paused attempt before the lock's leader drops its
+/// claim.
 ///
-/// It waits as long as redoing the work would take. For any length of outage, that costs at most
-/// twice the optimum (the ski rental problem).
+/// The wait equals the time needed to redo the work. However long the outage, this loses at most
+/// twice as much time as the best choice in hindsight (the ski rental problem).
 package struct Patience {
     /// The most claims that the leader drops at a time; the next call continues.
     static let dropsMax = 1_024
@@ -25,7 +26,8 @@ package struct Patience {
         (self.leaseLength, self.clock) = (lock.leaseLength, clock)
     }
 
-    /// How long to wait for a paused attempt, if dropping it would lose `work` of run time.
+    /// How long to wait for a paused attempt; `work` is the run time that dropping its claim would
+    /// lose.
     package static func length(atStake work: Duration, isLastAttempt: Bool, limit: Duration)
         -> Duration
     {
@@ -69,13 +71,15 @@ package struct Patience {
             // A multi-node task can't wait for ever: its other ranks occupy their nodes.
             return task.spec.rankCount > 1 ? limit : nil
         }
-        // Subtract a lease: the node was last heard from about that long before `absentSince`.
+        // Subtract the lease length: the node was last heard from about one lease before
+        // `absentSince`.
         let saved = max(started, task.checkpoints.first?.time ?? started)
         let work = clock.time(at: absentSince) - saved - leaseLength
         return Self.length(atStake: work, isLastAttempt: isLast, limit: limit)
     }
 
-    /// Whether an attempt is given up only when its task can start elsewhere.
+    /// Whether a paused attempt's claim may be dropped only once another node has room for its
+    /// task.
     package func needsRoom(_ record: TaskRecord, _ token: FencingToken, on node: NodeID) -> Bool {
         guard let task = table.owner(of: record), task.spec.rankCount == 1,
             task.spec.patienceLimit != nil, !isVain(record, token, of: task), mayPause(node),
@@ -84,7 +88,8 @@ package struct Patience {
         return task.spec.runsAgain(after: .loss, row.count)
     }
 
-    /// Whether another node has room for a task, could preempt for it, or has claimed since `end`.
+    /// Whether a node other than `node` could start a task, because it has room, runs a preemptible
+    /// task, or has claimed any task since `end`.
     private func mayStart(
         _ spec: TaskSpec, awayFrom node: NodeID, since end: Instant, _ holders: HolderIndex
     ) -> Bool {
@@ -105,10 +110,11 @@ package struct Patience {
         membership.member(node).map { NodeAbilities.mayPause($0.metadata) } ?? true
     }
 
-    /// Whether the lock's leader may drop an unreachable node's claim of this task.
+    /// Whether the lock's leader may drop an unreachable node's claim on this task.
     ///
-    /// True for `--on-partition pause`, and for `rerun`, since the holder may default to `pause`.
-    /// But a `rerun` task that may not restart waits for an operator after a forced quorum.
+    /// True for `--on-partition pause`, and also for `rerun`, which the holder's default may have
+    /// turned into `pause`. False for a `rerun` task with `--restart never`: after a forced quorum,
+    /// it waits for an operator.
     private func isDroppable(_ spec: TaskSpec) -> Bool {
         spec.onPartition == .pause || spec.onPartition == .rerun && spec.restart != .never
     }

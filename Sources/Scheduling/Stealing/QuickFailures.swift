@@ -5,8 +5,9 @@ import Table
 
 /// Keeps an array off this node, or one of its GPUs, if the array's members fail quickly there.
 ///
-/// A faulty node or GPU is always free, and so would get most of the array's members. It backs off
-/// only while the array works elsewhere, so a script that fails everywhere is not slowed down.
+/// A faulty node or GPU is always free, and so would get most of the array's members. The backoff
+/// applies only while the array works elsewhere, so a script that fails everywhere is not slowed
+/// down.
 ///
 /// Source: decision 111.
 package struct QuickFailures: Sendable {
@@ -91,7 +92,8 @@ package struct QuickFailures: Sendable {
         arrays[chunk.array] = history
     }
 
-    /// Builds an array's history from the table, as its members may predate this daemon's start.
+    /// Builds an array's history from the task table, since array members may have started before
+    /// this daemon did.
     private func begin(_ array: TaskID, _ table: TaskTable, at now: Instant) -> History {
         var history = History()
         for record in table.chunkRows(of: array) where record.outcome == nil {
@@ -107,7 +109,8 @@ package struct QuickFailures: Sendable {
         _ row: AttemptRow, of chunk: ChunkSpec, in history: inout History, at now: Instant
     ) {
         let known = history.attempts[chunk.number].flatMap { $0.token == row.token ? $0 : nil }
-        // Count each attempt once: a local one that has ended but is unknown was counted earlier.
+        // Count each attempt once. If one of this node's attempts has ended and is not in
+        // `history`, it was counted earlier.
         guard known?.hasEnded != true, known != nil || row.node != node || !row.phase.isTerminal
         else { return }
         var attempt = known ?? Attempt(token: row.token, node: row.node)
@@ -145,7 +148,8 @@ package struct QuickFailures: Sendable {
         arrays[array]?.suspects.isEmpty == false
     }
 
-    /// The restrictions on a chunk's array on this node; `nil` if there are none.
+    /// How this node restricts a chunk's array after its members failed quickly here; `nil` if
+    /// there are no restrictions.
     func allowance(
         for spec: TaskSpec, _ table: TaskTable, _ membership: Membership, at now: Instant
     ) -> Allowance? {

@@ -5,16 +5,19 @@ import Messaging
 package import Model
 package import Table
 
-/// Marks an attempt as lost once the lock has released its claim and its node can't report that.
+/// Marks an attempt as lost when the lock has released its claim and the holder can't report the
+/// loss.
 ///
-/// Otherwise a task that no other node claims would be shown as running on a dead node. The lock's
-/// leader writes the row, and only from committed state, so a task that its node may still run is
-/// never shown as queued. If the holder later reports that the program ended, that report wins.
+/// Otherwise the task would be shown as running on a dead node until it is claimed again. The
+/// lock's leader updates the attempt, and only from committed state, so a task is never shown as
+/// queued while it may still be running. If the holder later reports that the program ended, that
+/// report wins.
 package enum ReleasedClaims {
     /// How many attempts one call marks as lost; the next call continues.
     static let rowsMax = 1_024
 
-    /// Marks unreachable nodes' attempts as lost once the lock has released them, to requeue them.
+    /// Requeues the tasks of unreachable nodes, by marking each attempt as lost once the lock has
+    /// released its claim.
     package static func markLost(
         _ holders: HolderIndex, _ table: TaskTable, _ membership: Membership, _ lock: LockNode
     ) -> [Action] {
@@ -53,7 +56,8 @@ package enum ReleasedClaims {
             record.spec.runsAgain(after: .loss, row.count),
             lock.hasReleased(ContainerID(task: task, token: row.token))
         else { return nil }
-        // A reachable holder reports the loss itself, unless it is paused and unaware of the drop.
+        // A reachable holder reports the loss itself, unless its attempt is paused and it does not
+        // know that the claim was dropped.
         let isPaused = record.spec.onPartition == .pause && !row.isStoringOutputs
         guard isPaused || !membership.isReachable(row.node) else { return nil }
         (row.phase, row.exit) = (.lost, nil)

@@ -34,7 +34,8 @@ extension Scheduler {
         return !membership.isReachable(attempt.node)
     }
 
-    /// Whether a reachable peer is storing the task's outputs; it will report even without a lease.
+    /// Whether a reachable peer is storing the task's outputs; that peer will report the result
+    /// even if its lease has ended.
     func isBeingStored(_ record: TaskRecord, _ membership: Membership) -> Bool {
         guard let attempt = record.latestAttempt, attempt.isStoringOutputs else { return false }
         return attempt.node != node && membership.isReachable(attempt.node)

@@ -263,7 +263,8 @@ package struct Scheduler: Sendable {
         let passed =
             rankTurn.passedTasks(&stealer, arrays, table, lead: lead, at: now)
             ?? stealer.passedTasks(in: pass, lead: lead, at: now)
-        // Review kept room only if a task is overtaken, or one fits and could take the room.
+        // Review kept room only if a waiting task was overtaken, or if a task that fits could take
+        // the kept room.
         if !passed.isEmpty || stealer.favored != nil && pass.topPriority != nil {
             let keepers = RoomKeepers(
                 holders: holders, table: table, membership: membership,
@@ -285,10 +286,10 @@ package struct Scheduler: Sendable {
         return round
     }
 
-    /// Gathers the tasks whose steal delay is over into the round's claims.
+    /// Adds the tasks whose steal delay is over to the round's claims.
     ///
-    /// - Returns: The close of a canceled task, which needs no claim: give it to the lock, then
-    ///   call again. `nil` when the round is complete.
+    /// - Returns: `nil` when the round is complete. Otherwise a request to close a canceled task,
+    ///   which needs no claim: pass the request to the lock, then call again.
     package mutating func advance(
         _ round: inout Round, _ arrays: TaskArrays, _ table: TaskTable, _ membership: Membership,
         _ content: ContentService, _ devices: DevicePool, at now: Instant
@@ -407,8 +408,8 @@ package struct Scheduler: Sendable {
             return [.lock(.close(id.task, id.token, TaskOutcome(kind: .canceled)))]
         }
         if let failure { return [.lock(.close(id.task, id.token, failure))] }
-        // A claim made only to close a task reserves nothing, but a newer row may have made the
-        // task runnable. So check eligibility, room and limits again.
+        // Check eligibility, room and limits again. A claim that was made only to close the task
+        // reserved nothing, yet the task may since have become runnable.
         let spec = record.spec
         var claim = Claim(id: id, session: session, spec: spec, count: count)
         claim.preemptionCount = record.preemptionCount(before: id.token)

@@ -4,15 +4,19 @@ import Table
 
 /// Delays claims of tasks that request no resources, until earlier ones have been measured.
 ///
-/// Until measured, such a task counts as one core, and as the memory of its array's earlier
-/// members. As in TCP's slow start, each task that proves light admits more of its kind. See
-/// `Docs/Internals/Decisions/0109`.
+/// An unmeasured task is assumed to use one core, and as much memory as earlier members of its
+/// array. As in TCP's slow start, each task that turns out to use little lets more similar tasks
+/// start. See `Docs/Internals/Decisions/0109`.
 struct SlowStart: Sendable {
     /// Why a task is not claimed yet.
     enum Hold {
-        /// Tasks not yet measured may use all free cores; the wait is brief, so none may overtake.
+        /// Tasks that are not yet measured might be using all free cores.
+        ///
+        /// The wait is brief, so no other task may overtake this task.
         case cores
-        /// Similar running tasks may yet need the memory; this can last, so others may overtake.
+        /// Similar tasks that are running may still grow into the free memory.
+        ///
+        /// The wait can be long, so other tasks may overtake this task.
         case siblings
     }
 
@@ -49,13 +53,15 @@ struct SlowStart: Sendable {
         var credit = 0
         /// Whether slow start has delayed a task of this group.
         ///
-        /// Until it has, non-array tasks earn no `credit`, so a small batch spreads over the nodes.
+        /// While this is false, only array members raise `credit`, so that a small batch of plain
+        /// tasks spreads over the nodes.
         var wasHeld = false
         /// The peak memory of the array's members here; it decays as smaller members end.
         var memberBytes: UInt64 = 0
         var lastClaim: Instant
 
-        /// The unmeasured tasks' count, and the extra CPU to charge each beyond `credit` a core.
+        /// The number of unmeasured tasks, and the CPU to add so that all but `credit` of them
+        /// count as one core each.
         func weight(withSlow: Bool = false) -> (count: Int, cpuMillis: Int) {
             var (count, sum) = (0, 0)
             for entry in entries.values
@@ -145,7 +151,8 @@ struct SlowStart: Sendable {
             let peak = max(entry.peakBytes ?? 0, total ?? 0)
             if task.spec.chunk != nil { group.memberBytes = max(peak, group.memberBytes / 8 * 7) }
             guard isShort else { return }
-            // Without usage totals, only a very short run is surely light on memory.
+            // Without usage totals, assume that the task used little CPU only if its run was very
+            // short.
             let isLight =
                 task.usage.map {
                     time < .seconds(1) || .microseconds($0.cpuMicroseconds) < time / 5
@@ -179,7 +186,8 @@ struct SlowStart: Sendable {
     func hold(on spec: TaskSpec, demand: Resources, room: Resources, mayBePassed: Bool) -> Hold? {
         guard Self.applies(to: spec, demand) else { return nil }
         let own = groups[Kind(spec)] ?? Group(lastClaim: .zero)
-        // Use the array's past memory peak only while it runs here, or small tasks could starve it.
+        // Assume the array's past memory peak only while some of its members run on this node;
+        // otherwise small tasks could starve the array.
         let expected = max(demand.memoryBytes, own.entries.isEmpty ? 0 : own.memberBytes)
         if mayBePassed, expected > spec.resources.memoryBytes,
             !groups.values.reduce(Self.memory(expected), { $0 + $1.pendingMemory }).fits(

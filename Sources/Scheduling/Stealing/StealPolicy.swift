@@ -110,9 +110,11 @@ package struct StealPolicy: Sendable {
         rule.wait(for: offer, using: &generator)
     }
 
-    /// Converts a ring position to a stealing rank, plus a fraction for the place within that rank.
+    /// Converts a ring position to a stealing rank, plus a fraction for the position within that
+    /// rank.
     ///
-    /// Rank 0 has the first `candidates` nodes, and each further rank as many as all earlier ones.
+    /// Rank 0 has the first `candidates` nodes. Each further rank has as many nodes as all earlier
+    /// ranks together.
     package func lag(at place: Int) -> Double {
         guard let candidates = rule.candidates else { return 0 }
         var before = 0

@@ -2,7 +2,10 @@ import Model
 
 /// The parameters of a steal delay that grows with a measure such as the node's load.
 package struct StealTuning: Hashable, Sendable {
-    /// The steal delay when the policy's measure, such as the node's load, is 1; 0…10 s.
+    /// The part of the steal delay that scales with the policy's measure, such as load, when that
+    /// measure is at its maximum of 1.
+    ///
+    /// The range is 0…10 s.
     package var slope: Duration
     /// The largest random addition to a wait, 0…1 s; breaks ties between nodes that disagree on
     /// their ring positions.
@@ -18,7 +21,8 @@ package struct StealTuning: Hashable, Sendable {
 
     /// The tuning for claims that take a few milliseconds (`Docs/Fairness.md`).
     ///
-    /// An idle node of a small cluster asks after about 2 ms, and about one rank of nodes competes.
+    /// An idle node of a small cluster requests a claim after about 2 ms, and competes mostly with
+    /// the nodes of its own stealing rank.
     package static let standard = StealTuning(
         slope: .milliseconds(80), jitter: .milliseconds(2), candidates: 4,
         rankDelay: .milliseconds(20))

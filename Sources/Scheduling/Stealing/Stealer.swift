@@ -34,7 +34,8 @@ package struct Stealer: Sendable {
     package static let batchMax = 64
     /// How many tasks per queue are compared: the oldest that fit and are not postponed.
     package static let windowCount = StealQueue.windowCount
-    /// How many free-memory reports (one per 2 s) a new task's unused memory stays reserved for.
+    /// How long a new task's unused memory stays reserved, counted in free-memory reports, which
+    /// arrive every 2 s.
     static let reportsMax = 15
     /// The shortest time after which a denied claim is tried again.
     package static let retryAfterMin: Duration = .milliseconds(50)
@@ -95,8 +96,9 @@ package struct Stealer: Sendable {
 
     /// Offers an array's chunk that has already been claimable for `waited`.
     ///
-    /// Only a few chunks are offered at a time, so `waited` counts towards the steal delay, as a
-    /// plain task's wait would. The chunk's place in the queue still dates from `now`.
+    /// A chunk may be claimable long before it is offered, since only a few are offered at a time.
+    /// So `waited` counts towards the steal delay, but the chunk's place in the queue dates from
+    /// `now`.
     mutating func offer(
         chunk: TaskID, resources: Resources, key: QueueKey, waited: Duration, at now: Instant,
         generator: SeededGenerator
@@ -169,10 +171,10 @@ package struct Stealer: Sendable {
             shares: shares, contention: contention, order: order, hasLeftoverRoom: hasLeftoverRoom)
     }
 
-    /// The next task to ask for; `nil` when there is no other.
+    /// The next task that this pass should try to claim; `nil` if none is left.
     ///
-    /// It counts towards its submitter's share for the rest of the pass. `mayBackfill` says which tasks
-    /// may use kept room.
+    /// The task counts towards its submitter's share for the rest of the pass. `mayBackfill` says
+    /// which tasks may use kept room.
     package mutating func next(
         of pass: inout Pass, onlyCloses: Bool = false, at now: Instant,
         mayBackfill: (TaskID, _ since: Instant) -> Bool = { _, _ in false }
@@ -229,7 +231,8 @@ package struct Stealer: Sendable {
                 if found.isChunk { pass.chunkLines.insert(entry.line) }
                 return Choice(found, isBackfill: isBackfill)
             }
-            // End the pass so that the array keeps its turn; it offers more once the lock replies.
+            // The array has no more chunks on offer until the lock replies. End the pass, so that
+            // other queues don't take the array's turn.
             if pass.chunkLines.contains(entry.line), !asked.isEmpty { return nil }
             dropLines(from: &pass, with: entry, room: room, at: now)
         }
@@ -286,7 +289,8 @@ package struct Stealer: Sendable {
             let lag = policy.lag(at: place)
             let turn = candidate.turn(lag: lag)
             guard turn < bestTurn else {
-                // Skip later tasks, unless this node is further ahead in their candidate rings.
+                // From here on, consider a task only if this node's position in its candidate ring
+                // is better than `place`.
                 if !candidate.isChunk { placeToBeat = place }
                 return true
             }
@@ -388,7 +392,8 @@ package struct Stealer: Sendable {
     /// The task that room is kept for.
     var favored: TaskID? { keptRoom?.task }
 
-    /// The oldest task of each size that does not fit, and that this pass's claims would overtake.
+    /// For each task size that does not fit on this node, the oldest task that this scheduling pass
+    /// would overtake.
     ///
     /// Empty within `lookInterval` of the last search. If room is already kept for a task, only
     /// tasks of higher priority are returned.
@@ -403,7 +408,8 @@ package struct Stealer: Sendable {
             in: &queue, before: next, pass.order, priorityMin: levelMin,
             lead: lead ?? PassedTask.lead, room: room,
             capacity: free.capacity, at: now)
-        // Tasks are overtaken only if this node would claim another now, which is rarely the case.
+        // The waiting tasks are overtaken only if this node is about to claim a different task,
+        // which is rare.
         var trial = pass
         guard
             passed.isEmpty || kept != nil
@@ -413,8 +419,10 @@ package struct Stealer: Sendable {
         return passed
     }
 
-    /// Finds the waiting tasks of at least `priority` that don't fit, and that a multi-node task
-    /// might thus overtake; the search is rate-limited.
+    /// Finds the waiting tasks that a multi-node task might overtake: those of at least `priority`
+    /// that don't fit on this node.
+    ///
+    /// The search is rate-limited.
     mutating func passedTasks(byRankOf priority: Int32, lead: Duration, at now: Instant)
         -> [PassedTask]
     {

@@ -17,7 +17,8 @@ package struct SystemFiles: Sendable {
         var missing: [String]?
     }
 
-    /// How many stale entries the queue `due` may have, beyond one per file list, until compaction.
+    /// The queue `due` is compacted once its length exceeds twice the number of file lists by this
+    /// much.
     static let dueSlack = 64
 
     private let takesTasks: Bool
@@ -27,7 +28,8 @@ package struct SystemFiles: Sendable {
     private(set) var due: [[String]] = []
     private var asked: [String]?
 
-    /// Reads the tasks of a restored table; the first housekeeping begins to check them.
+    /// Starts tracking the tasks restored from disk; their system files are first checked at the
+    /// next housekeeping.
     init(takesTasks: Bool, restored records: some Sequence<TaskRecord>) {
         self.takesTasks = takesTasks
         for record in records { track(record.id, record) }
@@ -50,7 +52,8 @@ package struct SystemFiles: Sendable {
         return askNext()
     }
 
-    /// Stores a check's result; returns the tasks whose result changed, and the next check.
+    /// Records which system files a check found missing; returns the tasks whose missing files
+    /// changed, and the action that starts the next check.
     package mutating func checked(missing: [String]) -> (tasks: [TaskID], next: [Action]) {
         var tasks: [TaskID] = []
         if let list = asked, let need = needs[list], need.missing != missing {
@@ -69,7 +72,9 @@ package struct SystemFiles: Sendable {
         return list.isEmpty ? [] : needs[list]?.missing
     }
 
-    /// A capped list of system files missing here, for gossip; drawn round-robin from queued tasks.
+    /// The system files that queued tasks need and this node lacks, for gossip.
+    ///
+    /// The list is capped, so it takes one file from each task's needs in turn.
     package var missingForQueued: [String] {
         let ranked = needs.values.filter { !$0.queued.isEmpty }
             .flatMap { ($0.missing ?? []).enumerated().map { ($0.offset, $0.element) } }

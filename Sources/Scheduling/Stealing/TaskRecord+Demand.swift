@@ -2,9 +2,10 @@ package import Gossip
 package import Model
 import Table
 
-/// The memory demand of a task that was killed to free memory: as much as it used then.
+/// After a task is killed to free memory, its memory demand is what it was using at the time.
 ///
-/// With only its small reservation it would restart at once, beside the task that displaced it.
+/// If only its smaller reservation counted, it would restart at once, beside the task that
+/// displaced it.
 extension TaskRecord {
     /// The peak memory of attempts that were killed to free memory, in bytes; `nil` if none was.
     var displacedMemoryBytes: UInt64? {

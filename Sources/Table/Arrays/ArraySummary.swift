@@ -3,8 +3,8 @@ package import Model
 
 /// How a chunk ended, according to the lock.
 ///
-/// If a recovered lock closes a chunk a second time, the case listed later wins. So the concurrency
-/// limit never counts an ended chunk as running again.
+/// If the lock closes a chunk again after a recovery, the later case in this enum wins. The array's
+/// concurrency limit thus never counts an ended chunk as running again.
 package enum ChunkEnd: UInt8, Comparable, CaseIterable, Sendable {
     /// The chunk was closed because its array was stopped.
     case stopped
@@ -63,7 +63,8 @@ package struct ArraySummary: Lattice, Hashable, Sendable {
     ///
     /// The limits on failed, running and stopped chunks keep a real array below it.
     static let runsMax = 1 << 17
-    /// A summary's encoded size limit; with two million chunks, a range averages under three bytes.
+    /// The most bytes in an encoded summary: even with two million chunks, its chunk ranges average
+    /// under three bytes each.
     static let sizeBytesMax = 3 * runsMax
 
     /// Makes an empty summary.

@@ -19,7 +19,8 @@ package struct ChunkResult: Hashable, Sendable {
     private var exit: ExitStatus?
     private var files: FileTree?
     private var log: FileTree?
-    /// The outcome's reason, minus its file trees, which would take twice the space as text.
+    /// The outcome's reason without its references to file trees, which would take twice the space
+    /// if kept as text.
     private var remark: OutcomeReason = ""
 
     /// Makes a result without attempt details.

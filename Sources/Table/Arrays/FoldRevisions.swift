@@ -2,8 +2,8 @@ import CRDT
 
 /// The table revision of each recent change to an array or a result page.
 ///
-/// A chunk is collected once every peer has the change that folded it. The array's own revision
-/// can't show that: it dates only the latest change, and changes keep coming.
+/// A chunk is collected once every peer has the change that folded it. The array record's revision
+/// is no substitute, since every later change raises it.
 struct FoldRevisions: Sendable {
     private var revisions: [Dot: UInt64] = [:]
 

@@ -28,7 +28,8 @@ struct PartIndex: Sendable {
     private var arrays: [TaskID: Parts] = [:]
     /// The arrays that may have folded chunks.
     private var collectable: Set<TaskID> = []
-    /// The arrays to check for chunks that the current event has folded.
+    /// The arrays in which the current event may have folded chunks, and that are yet to be
+    /// checked.
     private var unchecked: Set<TaskID> = []
     /// For each array whose record is missing, since when its chunks or pages have waited for it.
     private var orphans: [TaskID: Instant] = [:]
@@ -147,7 +148,8 @@ struct PartIndex: Sendable {
         if orphans[array] == nil { orphans[array] = now }
     }
 
-    /// Removes and returns, sorted, the awaited missing arrays for which `isOver` is true.
+    /// Stops waiting for the missing array records for which `isOver` is true, and returns their
+    /// IDs, sorted.
     mutating func takeAwaited(where isOver: (TaskID, Instant) -> Bool) -> [TaskID] {
         let taken = orphans.filter { isOver($0.key, $0.value) }.keys.sorted()
         for array in taken { orphans[array] = nil }
@@ -195,7 +197,8 @@ struct PartIndex: Sendable {
 }
 
 extension TaskRecord {
-    /// Whether an earlier attempt left files that a resumed attempt may not write again.
+    /// Whether the task has a checkpoint and an earlier attempt left output files, which the
+    /// resumed attempt might not recreate.
     fileprivate var hasFilesBeforeResume: Bool {
         !checkpoints.isEmpty && attempts.dropLast().contains { $0.outputs.files != nil }
     }

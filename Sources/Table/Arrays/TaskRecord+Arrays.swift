@@ -76,7 +76,8 @@ extension TaskRecord {
             id: id, submission: Box(Submission(birth: birth, spec: spec, submitted: submitted)))
     }
 
-    /// This queued chunk, with its close and last attempt rebuilt from a result.
+    /// A copy of this queued chunk's record in its ended state, with the outcome and last attempt
+    /// rebuilt from `result`.
     func ended(with result: ChunkResult) -> TaskRecord {
         let outcome = result.outcome
         var delta = TaskDelta(id: id, dots: [])

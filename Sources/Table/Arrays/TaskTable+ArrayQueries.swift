@@ -12,8 +12,9 @@ extension TaskTable {
 
     /// A chunk's record, rebuilt if it was collected; `nil` if the chunk is unknown.
     ///
-    /// The sources, best first, are a closed record, a result page, an open record and the summary;
-    /// with none, the chunk is queued. The array's outcome lists members canceled before starting.
+    /// The state comes from the first of these that exists: the chunk's closed record, a result
+    /// page, its open record, the array's summary. Otherwise the chunk counts as queued. For an
+    /// ended array, its outcome decides which unstarted array members count as canceled.
     package func chunk(_ id: ChunkID) -> TaskRecord? {
         let known = knownChunk(id)
         guard let array = tasks[id.array], let cancels = array.outcome?.reason.cancels,
@@ -58,7 +59,8 @@ extension TaskTable {
         }
     }
 
-    /// Whether an array has closed chunks here whose results its summary or pages lack.
+    /// Whether this node has closed chunks of an array that are not yet folded into its summary and
+    /// result pages.
     package func hasUnfoldedChunks(of array: TaskID) -> Bool { parts.hasUnfolded(array) }
 
     /// Whether a chunk's row was collected; its result may still exist.

@@ -19,7 +19,8 @@ extension TaskTable {
 
     /// Writes a chunk's close to its record, creating the record if needed.
     ///
-    /// A collected chunk is not recreated, but its result is folded, as no other node may have it.
+    /// If the chunk was already collected, its result is only folded into the array, since this
+    /// node might be the only one that knows the result.
     mutating func close(chunk id: ChunkID, _ close: TaskRecord.Close, at now: Instant) {
         if let task = parts.id(of: id) { return self.close(task, close, at: now) }
         guard let array = tasks[id.array], var chunk = array.queuedChunk(id.number) else { return }

@@ -3,9 +3,9 @@ package import Model
 
 /// Garbage collection of chunks and result pages.
 ///
-/// A complete or stopped chunk is collected once every peer has its result. It stays if it resumed
-/// from a checkpoint or may have a kept folder, as its files are still needed. All other chunks,
-/// and the result pages, are collected with their array.
+/// A complete or stopped chunk is collected once every peer has its result. The exceptions are
+/// chunks that resumed from a checkpoint or may have a kept folder, since their files are still
+/// needed. All remaining chunks, and the result pages, are collected with their array.
 extension TaskTable {
     /// Whether an array was collected with all its chunks and result pages.
     package func isCollected(array: TaskID) -> Bool {
@@ -27,9 +27,9 @@ extension TaskTable {
         reviewOrphans(&io)
     }
 
-    /// Removes the records of one array's chunks, and keeps their results.
+    /// Removes the records of one array's chunks, after folding their results into the array.
     ///
-    /// A closed chunk stays until this node has the array's record, which stores chunks' results.
+    /// While this node lacks the array's record, closed chunks are kept, so that no result is lost.
     mutating func drop(chunks: [TaskRecord], of id: TaskID, _ io: inout TableIO) {
         var dropped = chunks
         if !isCollected(array: id), !configuration.mutation.isOn(.collectsUnfoldedChunks) {
@@ -52,7 +52,8 @@ extension TaskTable {
         for part in partRows(of: array) { remove(part, &io) }
     }
 
-    /// Cleans up chunks and result pages that lacked their array, once it arrives or on a timeout.
+    /// Cleans up the chunks and result pages whose array's record was missing, when that record
+    /// arrives or the wait for it times out.
     private mutating func reviewOrphans(_ io: inout TableIO) {
         let wait = max(configuration.retention, TableConfiguration.stallWait)
         let arrays = parts.takeAwaited { [tasks] id, since in

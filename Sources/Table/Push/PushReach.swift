@@ -52,10 +52,10 @@ package struct PushSpan: Hashable, Sendable {
             upper: next > 0 ? peers[next - 1] : last)
     }
 
-    /// Divides the span into about `count` parts, each with a relay node (its head).
+    /// Divides this range of node IDs into about `count` parts, and picks a relay node for each.
     ///
-    /// `peers` must be sorted. The span is also split at `node`, which may add a part. Heads are
-    /// random, except that `first` heads its own part.
+    /// `peers` must be sorted. The range is also split at `node`, which may add a part. Relays are
+    /// random, except that `first` is the relay of the part that contains it.
     package func divided(
         among count: Int, of peers: [NodeID], around node: NodeID, first: NodeID? = nil,
         using random: inout SeededGenerator

@@ -24,8 +24,8 @@ struct TablePush: Sendable {
         return next
     }
 
-    /// Pushes the outbox, at most once per `pushInterval` unless it is full; changes that come
-    /// sooner are batched.
+    /// Sends the outbox's changes to peers, batched to at most one push per `pushInterval` unless
+    /// the outbox is full.
     ///
     /// - Returns: Whether the outbox was pushed, and is to be emptied.
     mutating func flush(_ outbox: TableOutbox, _ table: TaskTable, _ io: inout TableIO) -> Bool {
@@ -51,7 +51,8 @@ struct TablePush: Sendable {
         return true
     }
 
-    /// The deltas in `lane`; one over the decoding limits is replaced by its whole record.
+    /// The deltas in `lane`; a delta that exceeds the decoding limits is replaced by its task's
+    /// whole record.
     private func deltas(in lane: TableOutbox.Lane, _ table: TaskTable) -> [TaskDelta] {
         lane.ids.compactMap { id in
             guard let delta = lane.deltas[id] else { return nil }
@@ -110,8 +111,8 @@ struct TablePush: Sendable {
         nextResend = nextResend ?? io.now + io.configuration.resendInterval
     }
 
-    /// The new tasks that need more copies than a broadcast confirms, since only its direct
-    /// receivers acknowledge it.
+    /// The new tasks for which a broadcast cannot confirm enough copies, because only its few
+    /// direct receivers send acks.
     private func needingMoreThanHeads(in deltas: [TaskDelta]) -> [TaskID] {
         deltas.filter { delta in
             let wanted = submissions[delta.id]?.wantedCopies ?? 0
@@ -151,7 +152,8 @@ struct TablePush: Sendable {
         }
     }
 
-    /// Handles a peer's ack; returns the submissions that it had not acknowledged before.
+    /// Handles a peer's ack of a disk write; returns the tasks whose submissions the peer has newly
+    /// stored.
     mutating func storedRemotely(_ ack: UInt64, by peer: NodeID, _ io: inout TableIO) -> [TaskID] {
         guard let waiting = acks[ack] else { return [] }
         var confirmed: [TaskID] = []

@@ -26,9 +26,10 @@ extension TaskRecord {
     /// The attempt with this token.
     package func row(_ token: FencingToken) -> AttemptRow? { attempts.last { $0.token == token } }
 
-    /// This rank's row that belongs to rank 0's `attempt`: one that started, or else the last.
+    /// This rank's attempt that belongs to rank 0's `attempt`.
     ///
-    /// There may be several, since a node with a stale table may claim an ended rank again.
+    /// There may be several, since a node with a stale table may claim an ended rank again. The
+    /// last one that started is returned, or the last of all if none started.
     package func row(serving attempt: FencingToken) -> AttemptRow? {
         attempts.last { $0.started != nil && $0.reason.rankZero == attempt }
             ?? attempts.last { $0.reason.rankZero == attempt }
@@ -103,7 +104,8 @@ extension TaskTable {
         }
     }
 
-    /// Whether a record is a rank whose task is still in the table, and so needs its results.
+    /// Whether a record is a rank that must be kept, because its task is still in the table and
+    /// needs the rank's results.
     func isKeptForTask(_ record: TaskRecord) -> Bool {
         record.spec.owningTask.map { tasks[$0] != nil } ?? false
     }

@@ -1,7 +1,8 @@
 import CRDT
 package import Model
 
-/// One attempt at a task, written by its holder; a merge picks one version whole.
+/// One attempt at a task, written by its holder; a merge keeps one version of the row instead of
+/// mixing fields.
 ///
 /// Only `ReleasedClaims` writes another node's row, to mark it `lost`.
 package struct AttemptRow: Hashable, Sendable {
@@ -308,7 +309,8 @@ extension AttemptRow: WireCodable {
     /// The tag of the usage field; it starts a row's trailing bytes, which older versions preserve.
     private static let usageTag: UInt64 = 1
 
-    /// Splits resource usage off a row's trailing bytes; usage in a newer format is left in them.
+    /// Splits an attempt's trailing bytes into its resource usage and the rest; usage in a newer
+    /// format stays in the rest.
     private static func tail(_ bytes: [UInt8]) -> (ResourceUsage?, [UInt8]) {
         var reader = ByteReader(bytes)
         guard (try? reader.varint()) == usageTag,

@@ -1,9 +1,9 @@
 package import Model
 
-/// A task's checkpoints that are excluded from automatic resume, and its latest remark.
+/// Which of a task's checkpoints are excluded from automatic resume, and the latest remark.
 ///
-/// Both only grow. Release 0.3.0 does not know this field, and merges it by keeping the larger
-/// encoding, so a merge here must never yield a smaller one.
+/// A merge must never yield a smaller encoding: release 0.3.0 does not know this record field, and
+/// merges it by keeping the larger encoding. Both values therefore only grow.
 package struct CheckpointExtras: Hashable, Sendable {
     /// A notice to the user about a checkpoint, with the token of the attempt that it concerns.
     package struct Remark: Hashable, Sendable {

@@ -2,8 +2,8 @@ package import Model
 
 /// A task's two newest checkpoints, and whether the last try to take one failed; grow-only.
 ///
-/// Stored in the record because attempt rows are merged whole: in a row, a checkpoint could be
-/// replaced by an older one, or vanish with the row of a lost node.
+/// This is a field of the task's record, not of an attempt's row, because a merge replaces a row as
+/// a whole. That could bring back an older checkpoint, or drop a lost node's checkpoint.
 package struct CheckpointRegister: Hashable, Sendable {
     /// A record of a checkpoint that was attempted but not stored.
     package struct Note: Hashable, Sendable {
@@ -68,7 +68,7 @@ package struct CheckpointRegister: Hashable, Sendable {
 }
 
 extension CheckpointRegister: WireCodable {
-    /// Writes the checkpoints, and the note about one that was not stored.
+    /// Encodes the checkpoints, and any note about a failure to store a checkpoint.
     package func encode(into writer: inout ByteWriter) {
         writer.list(checkpoints) { $1.encode(into: &$0) }
         writer.bool(note != nil)
@@ -79,7 +79,8 @@ extension CheckpointRegister: WireCodable {
         note.failure?.encode(into: &writer)
     }
 
-    /// Reads the checkpoints and the note about one that was not stored, checking size limits.
+    /// Decodes the checkpoints and any note about a failure to store a checkpoint, checking size
+    /// limits.
     package init(from reader: inout ByteReader) throws(CodecError) {
         checkpoints = try reader.list(max: Self.countMax) { (reader) throws(CodecError) in
             try Checkpoint(from: &reader)

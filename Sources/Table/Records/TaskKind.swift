@@ -18,8 +18,8 @@ package struct TaskKind: Sendable {
     package var startsAlone = true
     /// Whether the record is dropped once it is folded into its array, instead of kept as history.
     package var isFolded = false
-    /// Whether this task, rather than the task or array that it is part of, counts against limits
-    /// and records checkpoints.
+    /// Whether this task itself counts against limits and records checkpoints; if not, the task or
+    /// array that owns it does.
     package var standsForItself = true
 
     /// The other task or array that handles this record's limits and checkpoints, if any.

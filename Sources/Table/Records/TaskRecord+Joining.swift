@@ -68,7 +68,8 @@ extension TaskRecord.Content {
     @inline(__always)
     func fit(of delta: TaskDelta, isStrict: Bool) -> TaskRecord.Fit {
         guard !delta.unplaced.isEmpty else { return .open }
-        // Check for a repeated delta first: its patches have already replaced their base rows.
+        // Check for a repeated delta first, since its first merge replaced the rows that its
+        // patches apply to.
         if delta.dots.isSubset(of: dots) { return .repeated }
         for index in delta.unplaced.indices
         where !delta.unplaced[index].isNew
@@ -81,9 +82,9 @@ extension TaskRecord.Content {
 
     /// Merges a delta into this record, and records the delta's dots.
     ///
-    /// If the record changes, its revision becomes `revision`. If the delta will be forwarded, it
-    /// gets the full rows that its patches produce. The merge is reported in `taken`, which must be
-    /// empty; a return value would cost a copy.
+    /// If the record changes, its revision becomes `revision`. A delta that will be forwarded gains
+    /// the full attempt rows that its patches produce. The result is written to `taken`, which must
+    /// be empty, because returning it would cost a copy.
     mutating func take(
         _ delta: inout TaskDelta, from source: TaskRecord.Source, revision: UInt64,
         fit: TaskRecord.Fit? = nil, _ taken: inout TaskRecord.Taken
@@ -292,9 +293,9 @@ extension TaskRecord.Content {
 }
 
 extension TaskRecord.Submission {
-    /// Orders conflicting submissions by schedule start, then by bytes.
+    /// Orders conflicting submissions by their schedule's start time, then by their encoding.
     ///
-    /// The earlier start wins, since a client may have been promised its runs.
+    /// The earlier start wins, since a client may already have been told that runs begin then.
     fileprivate func precedes(_ other: TaskRecord.Submission) -> Bool {
         let start = spec.schedule?.start.value ?? .max
         let otherStart = other.spec.schedule?.start.value ?? .max

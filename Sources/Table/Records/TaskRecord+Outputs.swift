@@ -1,10 +1,11 @@
 package import Model
 
 extension TaskRecord {
-    /// The committed outcome; if canceled or lost, with the outputs of the last attempt that ran.
+    /// The task's committed outcome, which for a canceled or lost task includes the outputs of the
+    /// last attempt that ran.
     ///
-    /// A lost task, or a canceled one that no node holds, is closed by a node that may lack the
-    /// attempt's row. Such a close lists no outputs, so they are taken from the row here.
+    /// The node that closes a canceled or lost task may not know of that attempt, and then records
+    /// no outputs. This property fills them in from the attempt's row.
     package var outcomeWithOutputs: TaskOutcome? {
         guard var outcome, outcome.isCancel || outcome.kind == .lost,
             outcome.reason.outputs.isEmpty,
@@ -12,7 +13,8 @@ extension TaskRecord {
         else { return outcome }
         var outputs = row.outputs
         outputs.checkpoint = nil
-        // Omit an older attempt's log: a chunk's result would show it as the newest one's.
+        // Omit the log if it is from an earlier attempt, since a chunk's result would attribute it
+        // to the latest attempt.
         if row.token != latestAttempt?.token { outputs.log = nil }
         guard !outputs.isEmpty else { return outcome }
         outputs.isFromRow = true

@@ -41,7 +41,8 @@ package struct TaskRecord: Sendable {
     /// A record's attempt rows: the 16 with the highest tokens.
     typealias Rows = TopMap<16, HeldRow>
 
-    /// Rarely set fields, boxed so that they cost other records only one word.
+    /// A record's rarely set fields, boxed so that a record without them spends only one machine
+    /// word on them.
     struct Rarities: Hashable, Sendable {
         var manyBirths: [BirthDot] = []
         var unknown = UnknownFields()

@@ -19,7 +19,7 @@ struct UnknownFields: Lattice, Hashable, Sendable {
     static let countMax = 16
     /// The largest unknown field; a record with a larger one can't be read.
     static let sizeBytesMax = 1_024
-    /// How many bytes may follow the known parts of a row, a close or a submission.
+    /// The most bytes that a newer version may append to an encoded attempt, close or submission.
     static let tailSizeBytesMax = 256
 
     init() {}

@@ -3,8 +3,8 @@ import Model
 
 /// Tracks the local table revision up to which a peer has all changes.
 ///
-/// Causal contexts too large for one message are compared and tracked bucket by bucket. Under
-/// constant change they are never equal as a whole, and waiting for that would block collection.
+/// Causal contexts too large for one message are compared and tracked bucket by bucket. On a busy
+/// cluster two whole contexts are never equal, so waiting for a full match would block collection.
 struct PeerKnowledge: Sendable {
     /// The progress of a partly compared bucket of dots.
     private struct Beginning {
@@ -50,7 +50,8 @@ struct PeerKnowledge: Sendable {
             lag = Lag(context: context, since: now)
             return false
         }
-        // A peer that has all our durable changes is not stalled; our own disk may be.
+        // A peer that has all of this node's saved changes is not stalled; the stall may be in this
+        // node's own disk.
         guard !known.isStall, revision < durableRevision,
             now - known.since >= TableConfiguration.stallWait
         else { return false }

@@ -14,9 +14,10 @@ struct RangeComparison {
         io.send(.ranges(ranges), to: peer)
     }
 
-    /// Compares a peer's ranges with local ones, and sends the records that the peer lacks.
+    /// Compares a peer's ranges of task IDs with the local table, and sends the records that the
+    /// peer lacks.
     ///
-    /// A differing range is split, or listed if short.
+    /// The reply splits each range that differs, or lists its records if they are few.
     ///
     /// - Returns: The tasks to delete under `TableMutation.readsAbsenceAsRemoval`; otherwise none.
     func compare(_ ranges: [TableRange], with peer: NodeID, _ io: inout TableIO) -> [TaskID] {
@@ -64,8 +65,8 @@ struct RangeComparison {
             }
             return listed.contains(print) || supply.add(record)
         }
-        // A scan that was cut short leaves locally known fingerprints in `unknown`, so request
-        // nothing until the next comparison.
+        // If the reply filled up before the scan finished, `unknown` may list records that this
+        // node has. So request nothing until the next comparison.
         return supply.isCut ? [] : theirs.filter(unknown.contains)
     }
 

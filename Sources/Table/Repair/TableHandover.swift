@@ -13,7 +13,7 @@ struct TableHandover: Sendable {
     private let revision: UInt64
     /// The highest revision that any peer had when the remaining tasks were last checked.
     private var known: UInt64 = 0
-    /// Tasks that a peer confirmed individually, because their latest local write failed.
+    /// The tasks that this node failed to save, and that a peer has individually confirmed storing.
     private var confirmed: Set<TaskID> = []
     /// The peer being queried, and until when; its state takes several replies to arrive.
     private var asked: (peer: NodeID, until: Instant)?
@@ -33,8 +33,10 @@ struct TableHandover: Sendable {
 
     mutating func confirm(_ ids: [TaskID]) { confirmed.formUnion(ids) }
 
-    /// Removes from the handover the tasks that a peer has confirmed, or whose latest change is
-    /// within revision `known`, which a peer has reached.
+    /// Removes from the handover each task that a peer has confirmed, or that has not changed since
+    /// table revision `known`.
+    ///
+    /// `known` is the revision up to which some peer has all of this node's changes.
     mutating func advance(to known: UInt64, _ table: TaskTable) {
         guard known > self.known || !confirmed.isEmpty else { return }
         rest.removeAll { [confirmed, revision] id in

@@ -56,8 +56,10 @@ struct TableRepair: Sendable {
 
     // MARK: Asking
 
-    /// Starts anti-entropy by sending a peer the table's digest, unless gossip probes carry it; a
-    /// leaving node does so more often.
+    /// Starts an anti-entropy round by sending a peer the table's digest, unless gossip probes
+    /// already carry digests.
+    ///
+    /// A node that is leaving starts rounds more often.
     mutating func beginRound(
         _ table: TaskTable, _ handover: inout TableHandover?, _ io: inout TableIO
     ) {
@@ -138,7 +140,8 @@ struct TableRepair: Sendable {
         if theirs.collected != own.collected { offer(.collected, to: sender, table, &io) }
         guard theirs.context == own.context else { return offer(.context, to: sender, table, &io) }
         if isAsked { io.send(.same(context: theirs.context), to: sender) }
-        // Equal contexts but different records: one context has a dot without its change.
+        // If the causal contexts match but the records differ, one node has recorded a dot without
+        // the change that it stands for.
         if theirs.collected == own.collected, theirs.records != own.records {
             RangeComparison(tasks: table.tasks).begin(with: sender, &io)
         }
@@ -180,7 +183,8 @@ struct TableRepair: Sendable {
         }
     }
 
-    /// Sends a range of a dot set in pages, so that the peer replies with what is missing.
+    /// Sends a peer a range of a dot set, in pages, so that the peer replies with what this node
+    /// lacks.
     func sendPages(
         of set: TableSet, from lower: Dot = .first, through upper: Dot = .last, wantsReply: Bool,
         to peer: NodeID, _ table: TaskTable, _ io: inout TableIO
@@ -252,8 +256,8 @@ struct TableRepair: Sendable {
             guard !supply.isCut else { break }
             if !isDone { supply.void(lower...interval.upperBound, of: origin) }
         }
-        // The peer lacks an obsolete dot, which could belong to any earlier change that folded
-        // chunk results into an array. So assume that the peer has none of those changes.
+        // The peer lacks an obsolete dot. That dot might stand for any earlier fold of chunk
+        // results into an array, so assume that the peer lacks all of those folds.
         if supply.hasVoids, !table.parts.isEmpty { oldest = FoldRevisions.earliest }
         if !supply.isCut {
             let known = min(table.writes.durableRevision, oldest == .max ? .max : oldest &- 1)

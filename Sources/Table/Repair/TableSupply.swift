@@ -40,7 +40,8 @@ struct TableSupply: Sendable {
         voids.append((origin, interval))
     }
 
-    /// The reply's messages; obsolete dots are in the last, so they never precede the records.
+    /// The reply's messages; the last message carries the obsolete dots, so that they never arrive
+    /// before the records.
     func messages() -> [[UInt8]] {
         guard part.count > 0 || !voids.isEmpty else { return [] }
         let head = TableMessage.recordsHead(voids: [], isMore: false)
@@ -49,10 +50,10 @@ struct TableSupply: Sendable {
     }
 }
 
-/// A large reply to a peer that may still be in flight.
+/// Tracks the last large anti-entropy reply to a peer, which may still be in flight.
 ///
-/// On a slow link, each request would resend the same records and delay all other traffic. So a
-/// peer that has not confirmed the last reply gets no more until a timeout.
+/// The peer gets no further reply until it confirms this one or a timeout passes. Otherwise, on a
+/// slow link, each request would resend the same records and delay all other traffic.
 struct SupplyUnderWay: Sendable {
     private var last: Dot?
     private var until = Instant.zero
@@ -74,8 +75,8 @@ struct SupplyUnderWay: Sendable {
             return true
         }
         guard now >= until else { return false }
-        // Double the timeout only if the reply was surely lost: the peer's dots should include the
-        // reply's last dot, but do not.
+        // Double the timeout only if the reply was surely lost: the peer's page of dots spans the
+        // reply's last dot, yet lacks it.
         if page.lower <= last, last <= page.upper {
             wait = min(wait * 2, SupplyUnderWay.waitMax)
         }

@@ -1,9 +1,9 @@
 package import Model
 
-/// The folders of a task's attempts that nodes keep outside the blob store; grow-only.
+/// The `/work` folders of a task's attempts that nodes keep outside the blob store; grow-only.
 ///
-/// Earlier releases do not know this field, and merge it by keeping the larger encoding. Sorting
-/// entries by their bytes ensures that a merge here never yields a smaller encoding.
+/// Earlier releases do not know this record field, and merge it by keeping the larger encoding. So
+/// this type's merge must never yield a smaller encoding, and sorts the entries by their bytes.
 package struct KeptFolders: Hashable, Sendable {
     /// Whether a kept folder is still on its node, or why it was deleted.
     package enum State: UInt8, Sendable {

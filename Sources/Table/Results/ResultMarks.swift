@@ -48,8 +48,8 @@ package struct ResultRemoval: Hashable, Sendable {
 
 /// The `ResultFate` of each of a record's results; grow-only.
 ///
-/// Earlier releases do not know this field, and merge it by keeping the larger encoding. Ordering
-/// each component by its bytes ensures that a merge here never yields a smaller one.
+/// Earlier releases do not know this record field, and merge it by keeping the larger encoding. So
+/// this type's merge must never yield a smaller encoding, and compares each component by its bytes.
 struct ResultMarks: Hashable, Sendable {
     /// Identifies a result: a task's by its digest, a chunk's by its position on its result page.
     struct Place: Hashable, Sendable {
@@ -135,8 +135,8 @@ extension ResultMarks.Place {
 }
 
 extension ResultMarks: WireCodable {
-    /// Writes when a result was last fetched or discarded, the latest removal, and then the marks
-    /// without their count.
+    /// Encodes three things in order: the time of the last fetch or discard, the latest removal,
+    /// and the marks, with no count before them.
     func encode(into writer: inout ByteWriter) {
         writer.fixed64(releasedMilliseconds)
         writer.bool(removal != nil)

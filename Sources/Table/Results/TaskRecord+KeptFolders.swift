@@ -18,7 +18,8 @@ extension TaskRecord {
         return isSuperseded ? nil : entry
     }
 
-    /// An earlier attempt whose success became known too late, if the task did not complete.
+    /// For a task that ended unsuccessfully, an earlier attempt that succeeded but was reported too
+    /// late to count.
     package var completeAttempt: AttemptRow? {
         guard let outcome, outcome.kind != .complete, kind.startsAlone, kind.owner == nil
         else { return nil }
@@ -83,7 +84,8 @@ extension TaskRecord {
 }
 
 extension AttemptRow {
-    /// Whether the attempt runs, or was lost without its node seeing it end.
+    /// Whether the attempt is still running, or was marked as lost before its node reported its
+    /// end.
     package var hasUnknownFiles: Bool {
         !phase.isTerminal || phase == .lost && ended == nil && outputs.isEmpty
     }

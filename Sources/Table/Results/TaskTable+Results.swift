@@ -7,8 +7,9 @@ package struct ResultMarking: Sendable {
     package var task: TaskID
     /// The results' new status.
     package var fate: ResultFate
-    /// The digests of the results to mark; `nil` for all, which for a single task includes future
-    /// ones.
+    /// The digests of the results to mark, or `nil` for all results.
+    ///
+    /// For a single task, `nil` also covers results that arrive later.
     package var trees: Set<BlobDigest>?
     /// The array's result pages to search; `nil` for all.
     package var pages: Set<Int>?
@@ -163,8 +164,8 @@ extension TaskTable {
         for record in markedRecords(of: task, pages: marking.pages) {
             var places = record.marks.fate(of: .all) < marking.fate ? [ResultMarks.Place.all] : []
             if let trees = marking.trees {
-                // Unless download patterns select only some files, fetched outputs make the
-                // checkpoint count as fetched too.
+                // Fetching the outputs also marks the checkpoint as fetched, unless download
+                // patterns select only some files.
                 let isCovering =
                     marking.fate == .fetched && task.spec.files?.downloads.isEmpty != false
                 var groups = record.pagedResults + [record.ownResults, record.otherResults]

@@ -2,7 +2,8 @@ package import Model
 
 /// Whether a schedule is paused, and when it was last resumed; grow-only.
 ///
-/// Of two concurrent changes, the higher `version` wins; a pause beats a resume of the same state.
+/// A merge keeps the higher `version`. If a pause and a resume are applied concurrently to the same
+/// version, the pause wins.
 package struct PauseRegister: Hashable, Sendable {
     /// A counter that rises with each pause or resume; it is odd while the schedule is paused.
     private var version: UInt32 = 0

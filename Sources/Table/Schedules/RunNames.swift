@@ -27,8 +27,8 @@ package struct RunNames: Hashable, Sendable {
 
     /// A run's ID: a version 8 UUID whose timestamp is the local due time, read as UTC.
     ///
-    /// When daylight saving repeats an hour, its second pass uses the hour's last second, to sort
-    /// after the runs of the first pass.
+    /// When daylight saving repeats an hour, the repeated runs get timestamps in that hour's last
+    /// second, so that they sort after the original runs.
     package func id(due: LocalMinute) -> TaskID {
         let bits = RunNames.hash(schedule, areRepeats ? -3 - due.value : due.value)
         let (hour, minute) = UInt64(clamping: due.value).quotientAndRemainder(dividingBy: 60)

@@ -1,11 +1,12 @@
 package import Model
 
-/// Skips a range of a schedule's runs by closing only the first.
+/// A range of a schedule's runs that are all skipped by closing only the first of them.
 ///
-/// A run gets a record only after all earlier runs are closed or started, so nobody can claim the
-/// others. One close can thus skip a year of missed runs.
+/// The later runs cannot be claimed, since a run gets a record only after all earlier runs are
+/// closed or started. One close can thus skip a year of missed runs.
 ///
-/// It is stored in the outcome's reason, the only field that table, lock and recovery all carry.
+/// The skip is stored in the outcome's reason, the only field that the table, the lock and lock
+/// recovery all preserve.
 package struct RunSkip: Hashable, Sendable {
     /// Why the runs are skipped.
     package let cause: OutcomeReason.Skip

@@ -12,7 +12,7 @@ package struct ScheduleIndex: Sendable {
 
     private(set) var schedules: Set<TaskID> = []
     private var runs: [TaskID: Runs] = [:]
-    /// The schedules of which a run has ended since the last call of `takeGrown`.
+    /// The schedules with a run that has ended since the last call of `takeGrown`.
     private var grown: Set<TaskID> = []
 
     /// Indexes a record that is new or newly closed.
@@ -39,7 +39,7 @@ package struct ScheduleIndex: Sendable {
         if runs[schedule]?.all.isEmpty == true { runs[schedule] = nil }
     }
 
-    /// Returns the schedules of which a run has ended since the last call, sorted by ID.
+    /// Returns the schedules with a run that has ended since the last call, sorted by ID.
     mutating func takeGrown() -> [TaskID] {
         defer { grown = [] }
         return grown.sorted()

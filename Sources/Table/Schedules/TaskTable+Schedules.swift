@@ -83,9 +83,9 @@ extension TaskTable {
 
     // MARK: Collection
 
-    /// Marks as collected the later runs that were skipped when this scheduled run was closed.
+    /// If closing this scheduled run also skipped later runs, marks those runs as collected.
     ///
-    /// Otherwise a node could learn only that this run was collected, and start a skipped one.
+    /// Otherwise a node that learns only of this run's collection might start a skipped run.
     mutating func collectSkippedRuns(of record: TaskRecord) {
         guard let skip = record.skip, !configuration.mutation.isOn(.forgetsSkippedRuns) else {
             return
@@ -93,17 +93,18 @@ extension TaskTable {
         collect(skip.sequences(from: record.birth.sequence), of: record.birth.origin.value)
     }
 
-    /// Whether to keep a scheduled run that the lock has collected, until a peer's table reports
-    /// the collection.
+    /// Whether a scheduled run must stay in the table after the lock has collected it, until a peer
+    /// reports collecting it too.
     ///
-    /// Only that peer knows which later runs were skipped with this one. A removed schedule starts
-    /// no runs, so it need not wait for a peer that may be lost.
+    /// Only the peer's report says which later runs were skipped along with this run. Runs of a
+    /// removed schedule do not wait: no later run can start, and the peer may never return.
     func awaitsSkippedRuns(_ record: TaskRecord) -> Bool {
         guard record.due != nil, let schedule = record.spec.owningSchedule else { return false }
         return tasks[schedule]?.isCancelRequested == false
     }
 
-    /// Marks each schedule's older runs for collection, so they displace no other ended tasks.
+    /// Marks each schedule's older runs for collection, so that they don't push other ended tasks
+    /// out of the history.
     mutating func limitRunHistory(at now: Instant) {
         let historyCount = configuration.history.countMax ?? configuration.tasksMax
         for schedule in schedules.takeGrown() {

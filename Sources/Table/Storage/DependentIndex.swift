@@ -1,8 +1,8 @@
 import Model
 
-/// Indexes open tasks by their dependencies ("parents"), which must not be collected yet.
+/// Maps each parent task to its unfinished dependents, so that it is not collected before they end.
 ///
-/// Likewise, an array is kept while a retry of it is in the table.
+/// It also keeps an array from being collected while a retry of that array is in the table.
 struct DependentIndex: Sendable {
     private var dependents: [TaskID: Set<TaskID>] = [:]
     private var retries: [TaskID: Set<TaskID>] = [:]
@@ -31,7 +31,8 @@ struct DependentIndex: Sendable {
         for array in arrays { retries[array.id, default: []].insert(retry) }
     }
 
-    /// Forgets a retry of arrays when the retry's record is removed.
+    /// Removes the task `retry` from the index, so that it no longer blocks the collection of the
+    /// arrays that it retries.
     ///
     /// - Returns: The arrays whose deferred collection can now proceed.
     mutating func remove(_ retry: TaskID, continuing arrays: [RetriedArray]) -> [TaskID] {

@@ -3,8 +3,9 @@ import Model
 
 /// Maps dots to tasks, with one ordered map per origin (boot ID).
 ///
-/// An origin's sequences rise, so appends fill the map's blocks. In one shared map, inserts would
-/// land in the middle and leave each block half empty.
+/// An origin's sequence numbers only rise, so each insert appends, and the map's blocks fill
+/// completely. In a single map for all origins, inserts would split blocks and leave them half
+/// empty.
 struct DotIndex: Sendable {
     /// A task ID as a map value; the index never compares fingerprints.
     struct Entry: Fingerprinted, Sendable {

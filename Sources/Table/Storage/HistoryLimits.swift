@@ -5,7 +5,8 @@ package struct HistoryLimits: Hashable, Sendable {
 
     /// How long an ended task with unfetched results is kept; `nil` for the normal retention.
     ///
-    /// The normal retention starts once they are fetched. A task's own retention overrides both.
+    /// The normal retention starts once the results are fetched. A retention set on the task
+    /// overrides both periods.
     package var awaitedRetention: Duration? = .seconds(90 * 86_400)
     /// How many of the newest ended tasks are kept; `nil` for any number.
     ///

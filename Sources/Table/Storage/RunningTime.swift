@@ -16,8 +16,9 @@ struct RunningTime: Sendable {
     static let minutesMax: UInt32 = 1 << 24 - 1
     /// The shortest interval between periodic saves.
     static let writeInterval: Duration = .seconds(300)
-    /// The interval between saves of the running time, as a fraction of uptime; a stop thus loses
-    /// at most 20 % of the uptime.
+    /// The interval between saves of the running time, as a fraction of the daemon's uptime.
+    ///
+    /// At most 20 % of the uptime is thus unsaved when the daemon stops.
     static let runningTimeShareWaited = 0.25
 
     init(startingAt now: Instant) {

@@ -1,10 +1,11 @@
 import CRDT
 import Model
 
-/// Stores the context and the collected dots with one row per interval, to keep writes small.
+/// The database rows that store the table's causal context and collected dots, one row per interval
+/// of dots to keep writes small.
 ///
-/// A row includes only dots that are on disk or in the same write, so it never lists the dots of a
-/// failed write.
+/// A row includes a dot only if its change is already on disk or part of the same write, so it
+/// never lists the dots of a failed write.
 enum TableRow {
     /// The tag of the first version's rows, which hold all dots of one boot ID; still read.
     private static let legacyContext: UInt8 = 1

@@ -84,7 +84,9 @@ package struct TableWrites: Sendable {
     var next = Batch()
     /// The writes in flight, in order.
     private(set) var outstanding: [(ticket: TableTicket, batch: Batch)] = []
-    /// The failed writes; each anti-entropy round retries some, and the rest if those succeed.
+    /// The failed disk writes, merged into one batch.
+    ///
+    /// Each anti-entropy round retries a part of the batch; if that succeeds, the rest follows.
     package private(set) var refused: Batch?
     private var lastTicket = TableTicket(0)
     /// The table's revision when changes began to accumulate for the next write.
@@ -124,9 +126,10 @@ package struct TableWrites: Sendable {
         for dot in dots { next.dots.insert(dot) }
     }
 
-    /// Marks obsolete dots as seen; returns whether any is new.
+    /// Adds obsolete dots to the causal context; returns whether any is new.
     ///
-    /// They may use half of `intervalsMax`; the rest is reserved for the dots of existing records.
+    /// Obsolete dots may fill the context only to half of `intervalsMax` intervals; the rest is
+    /// reserved for the dots of existing records.
     mutating func void(_ interval: ClosedRange<UInt64>, of origin: UInt64) -> Bool {
         let hasRoom = context.intervalCount + next.dots.intervalCount < intervalsMax / 2
         return (hasRoom || context.touches(interval, of: origin))
@@ -138,7 +141,8 @@ package struct TableWrites: Sendable {
         _ tasks: TaskTable.Tasks, collected: DotSet, revision: UInt64, _ io: inout TableIO
     ) {
         if refused != nil {
-            // The pushed changes may be in a failed write, so acknowledge them after its retry.
+            // Peers' changes may be part of the failed write, so acknowledge them only once that
+            // write has been retried.
             refused?.absorbAcks(of: next)
             next.removeAcks()
         }

@@ -4,8 +4,9 @@ import Model
 /// Decides when each ended task may be collected: after its retention, or earlier to keep within
 /// `HistoryLimits`.
 ///
-/// Ages use the local monotonic clock, but the order uses the replicated close time. All nodes must
-/// pick the same tasks, because a task that one node collects is removed everywhere.
+/// A task's age is measured on the local monotonic clock, but tasks are ordered by their replicated
+/// close time. All nodes must pick the same tasks, because a task that one node collects is removed
+/// everywhere.
 struct TaskHistory: Sendable {
     /// A task's place in the order from oldest to newest.
     struct Rank: Comparable, Sendable {
@@ -35,7 +36,8 @@ struct TaskHistory: Sendable {
         func nextCheck(after now: Instant) -> Instant { safeUntil > now ? safeUntil : expires }
     }
 
-    /// The classes of ended tasks, in the order in which limits remove them.
+    /// The classes of ended tasks, in the order in which they are collected when the history
+    /// exceeds its limits.
     private enum Tier: Int, CaseIterable, Sendable {
         case ordinary
         /// Tasks with their own retention, and ranks, which are collected with their task.
@@ -56,10 +58,11 @@ struct TaskHistory: Sendable {
         }
     }
 
-    /// A history limit spares tasks with unfetched results while they use under 1/`awaitedShare` of
-    /// it.
+    /// Tasks with unfetched results are not collected to meet a history limit while they use less
+    /// than 1/`awaitedShare` of that limit.
     ///
-    /// Removing them would lose results and free little; open tasks may be what exceeds the limit.
+    /// Collecting them would lose results and free little, and the excess may be due to unfinished
+    /// tasks.
     private static let awaitedShare = 10
 
     private let retention: Duration
@@ -143,7 +146,8 @@ struct TaskHistory: Sendable {
     mutating func remove(_ record: TaskRecord) {
         guard let close = record.close else { return }
         endedCount -= 1
-        // Reset when empty: the sum drifts if a lock recovery replaces a task's close.
+        // Reset the sum when no ended task is left, since it drifts if a lock recovery replaces a
+        // task's close.
         endedLockSizeBytes = endedCount == 0 ? 0 : endedLockSizeBytes - close.lockSizeBytes
         _ = take(Rank(closed: close.time, id: record.id))
         awaited.remove(record.id)

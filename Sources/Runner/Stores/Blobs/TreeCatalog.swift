@@ -104,9 +104,10 @@ final class TreeCatalog: @unchecked Sendable {
         lock.withLock { announce(record) }
     }
 
-    /// Removes the records of trees that were not stored again meanwhile; returns those trees.
+    /// Removes the records of the `wanted` trees, and returns the removed trees' digests.
     ///
-    /// The caller syncs the folder before it removes their blobs.
+    /// A tree that was stored again meanwhile is kept. The caller must sync the catalog's folder
+    /// before it removes the trees' blobs.
     func remove(_ wanted: [StoredTree], areLost: Bool) -> [BlobDigest] {
         lock.withLock {
             var removed: [BlobDigest] = []

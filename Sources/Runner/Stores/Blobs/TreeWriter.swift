@@ -18,7 +18,8 @@ package final class TreeWriter: BlobSink, @unchecked Sendable {
         case result
     }
 
-    /// The largest outputs that may use the disk's reserve; more would fill the disk for all tasks.
+    /// The maximum size of outputs that may use the disk's reserve; larger outputs would fill the
+    /// disk for all tasks.
     private static let smallSizeBytesMax: UInt64 = 8 << 20
 
     private let store: BlobStore
@@ -62,7 +63,7 @@ package final class TreeWriter: BlobSink, @unchecked Sendable {
     ///
     /// - Throws: `.corrupt` when it does not match the digest, `.tooLarge`, `.noSpace`.
     package func put(_ bytes: [UInt8], as digest: BlobDigest) throws(BlobError) {
-        // Verify an existing copy, which may be damaged; `read` then removes it.
+        // Verify any existing copy of the blob; `read` removes the copy if it is damaged.
         guard try !contains(digest) || (try? read(digest)) == nil else { return }
         do {
             try write(bytes, as: digest)

@@ -8,7 +8,8 @@ struct TarReader {
     static let recordsSizeBytesMax: UInt64 = 1 << 20
 
     private let stream: ByteStream
-    /// Whether missing end blocks mean truncation; false for archives verified by digest.
+    /// Whether an archive without the end-of-archive blocks counts as truncated; false if a digest
+    /// verifies the archive.
     private let needsEnd: Bool
     private var left: UInt64 = 0
     private var padding: UInt64 = 0

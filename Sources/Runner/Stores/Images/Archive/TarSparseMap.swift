@@ -70,7 +70,8 @@ struct TarSparseMap {
         throw damaged(stream)
     }
 
-    /// Reads a pax 1.0 sparse map: a count and the extents as lines, in blocks before the data.
+    /// Reads a pax 1.0 sparse map from the blocks before a file's data: the extent count, then the
+    /// extents, one number per line.
     private static func leadingNumbers(
         _ stream: ByteStream, _ stored: inout UInt64
     ) throws(ImageError) -> [UInt64?] {

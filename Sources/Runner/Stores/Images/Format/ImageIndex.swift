@@ -64,7 +64,8 @@ struct ImageIndex {
                     + "\(Set(named.map(\.platform)).sorted().joined(separator: ", ")), but this "
                     + "node is \(Platform.current)")
         }
-        // Only a different image is a rival, not a copy or another platform's build.
+        // Only a different image makes the choice ambiguous; a copy or another platform's build
+        // does not.
         let rivals = fitting.map(\.entry).filter {
             $0.blob.digest != best.entry.blob.digest
                 && ($0.platform.isEmpty

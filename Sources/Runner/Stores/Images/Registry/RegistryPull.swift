@@ -38,7 +38,8 @@ final class RegistryPull {
             do {
                 found = try resolve(name, in: repository)
             } catch let error where error.code == .notFound || error.code == .denied {
-                // Try the next repository: some registries answer "denied" for a missing one.
+                // Try the next repository: some registries answer "denied" when a repository does
+                // not exist.
                 first = first ?? error
                 continue
             }

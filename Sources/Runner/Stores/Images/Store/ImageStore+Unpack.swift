@@ -58,7 +58,8 @@ extension ImageStore {
         return missing?.isEmpty != true
     }
 
-    /// An unpacked image's first file owner that has no ID mapping here, and so became root.
+    /// The first file owner in an unpacked image whose ID this node cannot map, so that its files
+    /// belong to root instead.
     package func foreigner(in image: ImageDigest) -> String? {
         Files.text("\(directory)/unpacked/\(image.hex)/foreigner")
     }
