@@ -98,8 +98,9 @@ package enum LockEffect: Sendable {
     indirect case ringChangeAnswered(KeyRingChange.Kind, RingChangeAnswer)
     /// Send the key-ring changes to a member that lacks some.
     case sendRingChanges(to: NodeID)
-    /// The lock's buffer of collected tasks overflowed, so the node must report again which tasks
-    /// in `LockNode.endedBirths` have been collected.
+    /// Tell the lock again which of its tasks (`LockNode.endedBirths`) were garbage-collected.
+    ///
+    /// The lock dropped earlier reports when its backlog overflowed.
     case askForCollected
     /// This version can't decode the log or a snapshot; the node is now only a client of the lock.
     case logUnreadable

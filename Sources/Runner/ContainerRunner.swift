@@ -241,7 +241,7 @@ package final class ContainerRunner: @unchecked Sendable {
         }
     }
 
-    /// The containers that have not been removed; blocks.
+    /// The containers that have not been removed; blocks the thread.
     package var containers: [ContainerID] { janitor.containers }
 
     /// The folder with a container's `magpie-rsh` socket, if its task has a launcher.

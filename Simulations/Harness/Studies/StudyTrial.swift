@@ -107,7 +107,7 @@ extension StudyTrial {
         return probe
     }
 
-    /// The parameters of the `probe` study as text, which is equal for trials with equal probes.
+    /// A key made of `probe`'s parameters, so that a study shared by several trials runs only once.
     package var probeName: String {
         let probe = probe
         return FairnessStudy.parameters.map { $0.text(probe) }.joined(separator: "\n")

@@ -118,7 +118,7 @@ enum HostScript {
             rmdir "$base/builds" "$base"
         """#
 
-    /// The script that starts `daemon host agent`; versions before 0.6.0 ignore `no-doctor`.
+    /// The script that starts `daemon host agent`; daemons before 0.6.0 ignore `checksFitness`.
     static func agent(_ facts: HostFacts, checksFitness: Bool) -> String {
         let words = ([facts.user, facts.address] + (checksFitness ? [] : ["no-doctor"]))
             .map { "'\($0.replacing("'", with: #"'\''"#))'" }

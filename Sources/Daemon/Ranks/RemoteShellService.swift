@@ -17,7 +17,7 @@ enum RemoteShellService {
     /// The most connections per container: half of a node's limit on relayed exec requests.
     static let connectionsMax = 512
 
-    /// Listens in a container, if its task has a launcher; blocks.
+    /// Listens in a container, if its task has a launcher; blocks the thread.
     static func listen(in folder: RankFolder, _ driver: NodeDriver) -> (any NIOCore.Channel)? {
         guard let attempt = folder.attempt else { return nil }
         let shell = RemoteShell(task: attempt.task, hosts: attempt.hosts, driver: driver)

@@ -21,7 +21,7 @@ package final class ArrayEntryReader: Sendable {
     /// Makes a reader.
     package init() {}
 
-    /// Reads one array member's entry (input text); blocks.
+    /// Reads one array member's entry (input text); blocks the thread.
     package func entry(
         _ index: UInt32, in tree: BlobDigest, from source: some BlobSource
     ) throws -> [UInt8] {
@@ -30,7 +30,7 @@ package final class ArrayEntryReader: Sendable {
         return found
     }
 
-    /// Yields the entries of a chunk's array members in order, one in memory at a time; blocks.
+    /// Yields the entries of a chunk's array members in order, one in memory at a time (blocking).
     ///
     /// - Throws: `FileTreeError`, with `.invalidPath` if the tree has no entry for an index.
     package func read(

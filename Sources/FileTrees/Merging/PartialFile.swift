@@ -43,8 +43,9 @@ struct PartialFile {
         fchmod(file.number, mode | 0o600)
     }
 
-    /// Removes the partial file that an interrupted download of `target` left, after a later
-    /// download has completed without it.
+    /// Removes a leftover partial file once `target` has been downloaded from scratch.
+    ///
+    /// Skips a file that is locked, or whose owner differs from that of `whole`.
     static func discard(for target: [UInt8], in folder: Descriptor, like whole: Descriptor) {
         let name = FileName(Self.name(for: target))
         if let held = lock(name, in: folder, like: whole) {

@@ -16,7 +16,7 @@ package struct ChangeSurvey: Sendable {
     /// The unit of `st_blocks`.
     private static let blockSizeBytes: UInt64 = 512
 
-    /// Walks a folder without reading any file; blocks.
+    /// Walks a folder without reading any file; blocks the thread.
     package init(of folder: String, options: PackOptions) throws {
         var unbounded = options
         var oversized: [TreePath] = []

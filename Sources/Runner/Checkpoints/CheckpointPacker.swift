@@ -11,7 +11,7 @@ struct CheckpointPacker: Sendable {
     /// The shortest time without changes that counts as a quiet moment.
     static let quietTimeMin: Duration = .milliseconds(500)
 
-    /// Stores the folder, unless it is unchanged since the previous tree; blocks.
+    /// Stores the folder, unless it is unchanged since the previous tree; blocks the thread.
     ///
     /// - Parameters:
     ///   - folder: The folder to store.

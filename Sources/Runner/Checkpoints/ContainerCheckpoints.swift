@@ -84,7 +84,7 @@ final class ContainerCheckpoints: Sendable {
         watch.store(previous: request.previous, isPart: request.step != .whole, answer)
     }
 
-    /// Performs a request that needs no quiet moment; blocks.
+    /// Performs a request that needs no quiet moment; blocks the thread.
     private func storeAtOnce(_ paths: ContainerPaths, _ request: CheckpointRequest)
         -> CheckpointResult
     {

@@ -39,10 +39,10 @@ final class FolderActivity: Sendable {
         history = Mutex(History(record: folder.openFiles, growing: GrowingFiles(of: folder)))
     }
 
-    /// Updates the history of open and growing files; blocks.
+    /// Updates the history of open and growing files; blocks the thread.
     func glance() { _ = try? look() }
 
-    /// Scans the checkpoint folder for changed and open files; blocks.
+    /// Scans the checkpoint folder for changed and open files; blocks the thread.
     func look() throws -> Look {
         // Find open files before taking the mutex, so another scan can't delay a pending signal.
         let writers = OpenWriters(among: processes(), in: folder)

@@ -47,7 +47,7 @@ final class FolderJournal: @unchecked Sendable {
         Files.read(file(of: folder)).flatMap { try? RankPart.Notes(decoding: $0) }?.moves ?? []
     }
 
-    /// Writes all recorded folder renames and removals to disk; blocks.
+    /// Writes all recorded folder renames and removals to disk; blocks the thread.
     func flush() {
         queue.sync {
             readEvents()

@@ -40,7 +40,7 @@ struct GrowingFiles {
         }
     }
 
-    /// Scans the checkpoint folder, listing log files and `others` apart from the rest; blocks.
+    /// Scans the checkpoint folder, listing log files and `others` apart from the rest (blocking).
     mutating func survey(settingAside others: Set<TreePath>) throws -> FolderSurvey {
         let before = logMarks
         let survey = try folder.survey(settingAside: others.union(before.keys))

@@ -29,7 +29,7 @@ struct LiveSyncPacker: Sendable {
 
     private var namedPaths: [TreePath] { folder.namedPart?.paths ?? [] }
 
-    /// Scans the metadata of the files outside the `--checkpoint` folders; blocks.
+    /// Scans the metadata of the files outside the `--checkpoint` folders; blocks the thread.
     func look(open: Set<TreePath>) throws -> LiveSyncScan {
         let named = namedPaths
         return try LiveSyncScan(
@@ -44,7 +44,7 @@ struct LiveSyncPacker: Sendable {
         return survey.hasFiles ? nil : CheckpointFailure(.empty)
     }
 
-    /// Stores the live-sync files; blocks.
+    /// Stores the live-sync files; blocks the thread.
     ///
     /// - Parameters:
     ///   - look: A prior scan; its open files are not read.
@@ -85,7 +85,7 @@ struct LiveSyncPacker: Sendable {
         }
     }
 
-    /// Stores the files of a live-sync container that has ended; blocks.
+    /// Stores the files of a live-sync container that has ended; blocks the thread.
     func storeFinal(_ request: CheckpointRequest, _ paths: ContainerPaths) throws
         -> CheckpointResult
     {

@@ -22,7 +22,7 @@ final class LiveSyncWatch: @unchecked Sendable {
         due = .now + packer.folder.interval
     }
 
-    /// Rescans for open files; blocks.
+    /// Rescans for open files; blocks the thread.
     func glance(isStopping: Bool = false) {
         writers.look()
         if !isStopping { named?.glance() }

@@ -29,7 +29,7 @@ final class LiveSyncWriters: Sendable {
         return Set(bytes.split(separator: 0).compactMap { TreePath(valid: Array($0)) })
     }
 
-    /// Scans for the files that are now open for writing; blocks.
+    /// Scans for the files that are now open for writing; blocks the thread.
     @discardableResult
     func look() -> Set<TreePath> {
         let open = OpenWriters(among: processes(), in: folder).paths

@@ -9,7 +9,7 @@ struct PartMerger {
     /// The directory of saved merge states (`SharedFolder.Memory`), one per recent tree.
     private var rounds: String { "\(folder.records)/rounds" }
 
-    /// Merges the ranks' checkpoint parts into the previous checkpoint; blocks.
+    /// Merges the ranks' checkpoint parts into the previous checkpoint; blocks the thread.
     func merge(
         _ round: CheckpointRequest.Parts, _ request: CheckpointRequest,
         remark: CheckpointRemark? = nil

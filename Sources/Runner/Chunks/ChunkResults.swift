@@ -5,7 +5,7 @@ import Model
 struct ChunkResults {
     let paths: ContainerPaths
 
-    /// The array members of an ended chunk that are not known to have succeeded; blocks.
+    /// The array members of an ended chunk that are not known to have succeeded; blocks the thread.
     ///
     /// It reads only the raw log, so it works without the blob store and after a restart.
     ///
@@ -16,10 +16,10 @@ struct ChunkResults {
         return failed.isEmpty ? nil : MemberBitmap(failed)
     }
 
-    /// How many members of an ended chunk have failed for lack of memory; blocks.
+    /// How many members of an ended chunk have failed for lack of memory; blocks the thread.
     func outOfMemoryCount() -> Int { endOfLog()?.ends.count { $0?.cause == .outOfMemory } ?? 0 }
 
-    /// Lists the output files that one array member of a chunk wrote and another overwrote; blocks.
+    /// Lists the output files that one array member of a chunk wrote and another overwrote (blocking).
     func overwrittenFiles(among outputs: FileTree?, in blobs: BlobStore) -> String? {
         guard let outputs, let log = endOfLog(), !log.overwritten.isEmpty else { return nil }
         let overwritten = Set(log.overwritten)

@@ -48,7 +48,7 @@ final class EndedLogs: Sendable {
     /// Whether a log that has expired was empty.
     func wasEmpty(_ id: ContainerID) -> Bool { empty.contains(id) }
 
-    /// Deletes the expired logs that nobody is reading; blocks.
+    /// Deletes the expired logs that nobody is reading; blocks the thread.
     ///
     /// - Returns: The logs that were deleted.
     func expire(at now: WallTime, isRead: (ContainerID) -> Bool) -> [ContainerID] {

@@ -16,7 +16,7 @@ final class LogPacker: Sendable {
     /// Whether a log is being stored, and must not be trimmed.
     func isPacking(_ id: ContainerID) -> Bool { packing.withLock { $0.contains(id) } }
 
-    /// Stores a log; blocks.
+    /// Stores a log; blocks the thread.
     ///
     /// - Parameters:
     ///   - paths: The container's paths.

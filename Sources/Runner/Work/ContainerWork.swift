@@ -40,7 +40,7 @@ struct ContainerWork {
         if case .create = command { inputs.forget(id) }
     }
 
-    /// Puts a container's files in place, and returns its final plan; blocks.
+    /// Puts a container's files in place, and returns its final plan; blocks the thread.
     ///
     /// - Throws: `EarlyEnd` when a failure can be attributed to the task or the node.
     func stage(
@@ -72,7 +72,7 @@ struct ContainerWork {
         }
     }
 
-    /// Stores an ended container's files, and reads the results of its array members; blocks.
+    /// Stores an ended container's files, and reads the results of its array members (blocking).
     func store(_ files: TaskFiles?, _ paths: ContainerPaths, limits: LimitEvents) -> AttemptOutputs
     {
         let results = ChunkResults(paths: paths)

@@ -16,7 +16,7 @@ enum DataChanges {
     /// Whether a container's upper layer is that of a data set.
     static func isDataSet(_ layer: String) -> Bool { Files.exists("\(layer)/\(lowerFile)") }
 
-    /// The files that an ended container created, changed or deleted in data sets' layers; blocks.
+    /// The files that an ended container created, changed or deleted in data sets' layers (blocking).
     static func files(in layers: [String]) -> PathTally {
         var files = PathTally()
         for layer in layers {

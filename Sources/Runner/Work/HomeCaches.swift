@@ -89,7 +89,7 @@ final class HomeCaches: Sendable {
     /// Whether any cache could be removed.
     var hasUnused: Bool { !unused.isEmpty }
 
-    /// Removes unused caches, the least recently used first, while `isNeeded`; blocks.
+    /// Removes unused caches, the least recently used first, while `isNeeded`; blocks the thread.
     func evict(while isNeeded: () -> Bool) {
         for name in unused where isNeeded() { remove(name) }
     }

@@ -20,7 +20,7 @@ package final class LentTrees: Sendable {
         lent.withLock { $0.contains { $0.content.tree.digest == tree } }
     }
 
-    /// Builds a blob from a served tree's files; `nil` if there is no such blob; blocks.
+    /// Builds a blob from a served tree's files; `nil` if there is no such blob; blocks the thread.
     package func blob(_ digest: BlobDigest, of tree: BlobDigest) throws(BlobError) -> [UInt8]? {
         let found = lent.withLock { lent -> (ContainerID, FolderTree)? in
             guard let index = lent.lastIndex(where: { $0.content.tree.digest == tree }) else {
@@ -40,7 +40,7 @@ package final class LentTrees: Sendable {
         }
     }
 
-    /// Starts serving a selection of a folder as a tree; blocks.
+    /// Starts serving a selection of a folder as a tree; blocks the thread.
     ///
     /// `CheckpointMarks.ignored` lists what is left out: files that are larger than the disk, and
     /// moved inputs whose content was lost in a reboot.

@@ -7,7 +7,7 @@ struct MarkFinder {
     let files: TaskFiles
     let blobs: BlobStore
 
-    /// Computes the outputs' marks, and the resulting remarks for the user; blocks.
+    /// Computes the outputs' marks, and the resulting remarks for the user; blocks the thread.
     ///
     /// - Parameters:
     ///   - outputs: The stored outputs.

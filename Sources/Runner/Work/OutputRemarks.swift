@@ -16,7 +16,7 @@ struct OutputRemarks {
         "usr", "var",
     ]
 
-    /// All remarks, including the `stored` ones made while storing `/work`; blocks.
+    /// All remarks, including the `stored` ones made while storing `/work`; blocks the thread.
     func all(beside stored: [OutputRemark], limits: LimitEvents) -> [OutputRemark] {
         let (isHere, code) = (Files.exists(paths.hereMark), paths.exitCode)
         // A failed or stopped program is not expected to leave results.

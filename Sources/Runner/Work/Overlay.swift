@@ -46,7 +46,7 @@ final class Overlay: Sendable {
         RootlessUser.current == nil
         ? "redirect_dir=on,metacopy=on,index=off" : "userxattr,index=off"
 
-    /// Tests, in a new temporary folder, whether an overlay can serve as `/work`; blocks.
+    /// Tests, in a new temporary folder, whether an overlay can serve as `/work` (blocking).
     ///
     /// The test renames a folder in the overlay, since a kernel may accept the mount options but
     /// ignore them.

@@ -212,7 +212,7 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
 
     // MARK: Removing trees
 
-    /// Makes room while `isNeeded`: removes unused home caches, and then trees; blocks.
+    /// Makes room while `isNeeded`: removes unused home caches, and then trees; blocks the thread.
     func evict(while isNeeded: () -> Bool) {
         if isNeeded() { homeCaches.evict(while: isNeeded) }
         evictTrees(while: isNeeded)

@@ -80,7 +80,7 @@ final class WorkFolders: @unchecked Sendable {
         }
     }
 
-    /// Deletes a kept folder; blocks.
+    /// Deletes a kept folder; blocks the thread.
     func delete(_ id: ContainerID) {
         // Rename first: a half-deleted folder would look like an attempt's partial files.
         var path = keptFolder(id).directory
@@ -91,7 +91,7 @@ final class WorkFolders: @unchecked Sendable {
         Files.remove(path)
     }
 
-    /// Finishes the deletions that an earlier daemon has begun; blocks.
+    /// Finishes the deletions that an earlier daemon has begun; blocks the thread.
     func deleteRemains() {
         let directory = WorkFolders.keptDirectory(in: configuration.dataDirectory)
         for name in Files.names(in: directory) where name.hasSuffix(".removed") {

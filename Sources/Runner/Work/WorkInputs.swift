@@ -59,7 +59,7 @@ final class WorkInputs: Sendable {
         isKilled.withLock { $0[id] = nil }
     }
 
-    /// Makes a container's folder, and unpacks its inputs and software for the task's user; blocks.
+    /// Makes a container's folder, and unpacks its inputs and software for the task's user (blocking).
     ///
     /// - Parameters:
     ///   - folder: Where the files go.

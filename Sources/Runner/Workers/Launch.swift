@@ -21,7 +21,7 @@ struct Launch {
     private static let proxyPrefix = "hydra_"
 
     /// Finds a container's launcher and worker processes in `/proc`, except those that `client
-    /// exec` started; blocks.
+    /// exec` started; blocks the thread.
     ///
     /// The workers in `known` remain workers even if their environment is unreadable, as during
     /// exit or exec. Otherwise their children would be mistaken for workers.

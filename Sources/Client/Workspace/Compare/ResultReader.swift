@@ -89,7 +89,7 @@ package struct ResultReader: Sendable {
         return values.reduce(plain) { $0.replacing("{\($1.0)}", with: $1.1) }
     }
 
-    /// Reads the requested files from `parts`, fetching them all in one request; blocks.
+    /// Reads the requested files from `parts`, fetching them all in one request; blocks the thread.
     private func read(_ parts: [ResultPart], isGrowing: Bool) throws -> [(Request, Reading)] {
         try reader.fetchManifests(of: parts)
         var (readings, due) = (

@@ -11,7 +11,7 @@ enum DamagedFiles {
     private static let blobCountMax = 100
     private static let namedCountMax = 10
 
-    /// Merges the readable files; blocks.
+    /// Merges the readable files; blocks the thread.
     ///
     /// - Throws: `ClientFailure` that names the lost files, once all others are written.
     static func merge(

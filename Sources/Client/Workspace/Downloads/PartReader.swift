@@ -43,7 +43,7 @@ final class PartReader: @unchecked Sendable {
         }
     }
 
-    /// Fetches the manifests of several parts together; blocks.
+    /// Fetches the manifests of several parts together; blocks the thread.
     func fetchManifests(of parts: some Collection<ResultPart>) throws {
         let trees = parts.flatMap { [$0.files, $0.marks] }.compactMap { $0 }
         let earlier = prefetch.take()
@@ -54,7 +54,7 @@ final class PartReader: @unchecked Sendable {
         }
     }
 
-    /// A tree's manifest, and the source of its blobs; blocks.
+    /// A tree's manifest, and the source of its blobs; blocks the thread.
     func open(_ tree: TreeView) throws -> (TreeManifest, BlobDownloader) {
         let digest = try tree.tree().digest
         let source = BlobDownloader(api, tree: digest, prefetch: prefetch) { [interruption] in
@@ -63,7 +63,7 @@ final class PartReader: @unchecked Sendable {
         return (try TreeManifest(root: digest, from: source), source)
     }
 
-    /// Reads which inputs the part's task, rank or chunk deleted or left unchanged; blocks.
+    /// Reads which inputs the part's task, rank or chunk deleted or left unchanged (blocking).
     func marks(of part: ResultPart) throws -> OutputMarks {
         guard let tree = try part.marks?.tree().digest else { return OutputMarks() }
         if latest.tree != part.marks {

@@ -62,7 +62,7 @@ final class LiveSyncFiles: @unchecked Sendable {
         history = MergeHistory()
     }
 
-    /// Records a checkpoint as merged, and warns of files that its attempt left unfinished; blocks.
+    /// Records a checkpoint as merged, and warns of files that its attempt left unfinished (blocking).
     func noteMerged(
         _ checkpoint: CheckpointView, of view: TaskView, _ manifest: TreeManifest,
         _ source: BlobDownloader

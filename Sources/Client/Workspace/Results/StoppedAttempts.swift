@@ -86,8 +86,9 @@ package struct StoppedAttempts: Sendable {
         return findings
     }
 
-    /// Finds live-synced files that an earlier attempt was still writing, so that its checkpoint
-    /// lacks their last changes.
+    /// Warns of live-synced files that were still being written at an earlier attempt's checkpoint.
+    ///
+    /// That checkpoint lacks their last changes.
     func unfinished() async -> [Finding] {
         guard task.spec?.desk == true, path.isRoot else { return [] }
         var findings: [Finding] = []
@@ -139,7 +140,7 @@ package struct StoppedAttempts: Sendable {
         return findings
     }
 
-    /// Names the files in `trees` that neither the outputs nor the checkpoint cover; blocks.
+    /// Names the files in `trees` that neither the outputs nor the checkpoint cover (blocking).
     private func missingFiles(
         of trees: [TreeView], in outputs: [TreeView], _ checkpoint: CheckpointView,
         until deadline: ContinuousClock.Instant

@@ -77,7 +77,7 @@ enum Bytecode {
         path.bytes.suffix(3).elementsEqual(".py".utf8)
     }
 
-    /// Updates the cached `.pyc` files for these source files; blocks.
+    /// Updates the cached `.pyc` files for these source files; blocks the thread.
     ///
     /// - Returns: The error message; `nil` on success.
     static func update(

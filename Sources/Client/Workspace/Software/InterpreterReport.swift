@@ -81,7 +81,7 @@ struct InterpreterReport {
         cat(paste0("\n", c("base", rep("installed", length(.libPaths()))), "=", c(R.home(), .libPaths())), "\n", sep = "")
         """#
 
-    /// Queries a Python, running it with these variables; blocks.
+    /// Queries a Python, running it with these variables; blocks the thread.
     ///
     /// - Throws: `InvalidInput` with Python's error message, if it fails.
     init(ofPython program: String, variables: [String: String]) throws(InvalidInput) {

@@ -3,7 +3,7 @@ import OperatingSystem
 
 /// Finds the shared libraries of programs with `ldd`.
 enum SharedLibraries {
-    /// The paths of the libraries that the ELF files among `files` load; blocks.
+    /// The paths of the libraries that the ELF files among `files` load; blocks the thread.
     static func of(_ files: [String], variables: [String: String]) -> [String] {
         let programs = files.filter {
             LocalPath($0).content(sizeBytesMax: 4) == [0x7F] + "ELF".utf8

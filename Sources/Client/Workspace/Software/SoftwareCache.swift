@@ -20,7 +20,7 @@ final class SoftwareCache: Sendable {
     private let path: String
     private let lock: Descriptor
 
-    /// Opens or creates the cache in this directory, waiting for other clients; blocks.
+    /// Opens or creates the cache in this directory, waiting for other clients; blocks the thread.
     init?(at path: String) {
         self.path = path
         mkdir(path, 0o700)

@@ -28,7 +28,7 @@ struct SoftwareNeeds {
     /// The real path of the user's home.
     private let home: String?
 
-    /// Finds the folders, files and variables that the chosen software needs; blocks.
+    /// Finds the folders, files and variables that the chosen software needs; blocks the thread.
     ///
     /// `project` is the folder that is sent as `/work`.
     ///

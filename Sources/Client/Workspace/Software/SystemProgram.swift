@@ -42,7 +42,7 @@ struct SystemProgram {
         return nil
     }
 
-    /// Advice on providing the program; blocks.
+    /// Advice on providing the program; blocks the thread.
     func advice(node: String?, typed: TypedCommand?) -> [String] {
         let (shown, folder) = (Shell.quoted(path), LocalPath(path).parent.path)
         let searchPath = value(of: "PATH") ?? Programs.usualPath

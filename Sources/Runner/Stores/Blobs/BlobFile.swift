@@ -15,7 +15,7 @@ package final class BlobFile: Sendable {
         sizeBytes = UInt64(status.st_size)
     }
 
-    /// Reads `count` bytes, or fewer at the blob's end; blocks.
+    /// Reads `count` bytes, or fewer at the blob's end; blocks the thread.
     ///
     /// - Throws: `.corrupt` when the disk cannot read them.
     package func read(from offset: UInt64, count: Int) throws(BlobError) -> [UInt8] {

@@ -81,7 +81,7 @@ package final class BlobSpace: @unchecked Sendable {
             lacksInodes: space.fileCount ?? .max < DiskSpace.fileCountMin)
     }
 
-    /// Removes unpacked trees and leftover blobs until `bytes` are free; blocks.
+    /// Removes unpacked trees and leftover blobs until `bytes` are free; blocks the thread.
     func clearCaches(untilFree bytes: UInt64) {
         let isShort = { [self] in disk.map { $0.freeBytes < bytes } ?? false }
         lock.withLock { unpacked }?.evict(while: isShort)
@@ -144,7 +144,7 @@ package final class BlobSpace: @unchecked Sendable {
                 + "up space in \(directory), or send fewer files")
     }
 
-    /// Removes the blobs of interrupted transfers, except uploads in progress; blocks.
+    /// Removes the blobs of interrupted transfers, except uploads in progress; blocks the thread.
     func relieve() {
         let now = clock()
         let (first, last) = lock.withLock { uploads }
@@ -153,7 +153,7 @@ package final class BlobSpace: @unchecked Sendable {
         sweeper.sweep(before: time, findsOrphans: true)
     }
 
-    /// Removes old blobs of interrupted transfers, and newer ones too if space is short; blocks.
+    /// Removes old blobs of interrupted transfers, and newer ones too if space is short (blocking).
     func sweep(keepsLonger: Bool = false) {
         guard diskShortage(for: 0) == nil, heldBytes <= overdraftBytes else { return relieve() }
         let time =
@@ -205,6 +205,6 @@ package final class BlobSpace: @unchecked Sendable {
 
 /// A cache of reproducible files that shares the blob store's disk.
 package protocol DiskCache: AnyObject, Sendable {
-    /// Evicts unused files while `isNeeded` returns true; blocks.
+    /// Evicts unused files while `isNeeded` returns true; blocks the thread.
     func evict(while isNeeded: () -> Bool)
 }

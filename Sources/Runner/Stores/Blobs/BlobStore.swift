@@ -115,7 +115,7 @@ package final class BlobStore: @unchecked Sendable {
         }
     }
 
-    /// Removes uncommitted blobs from a stopped daemon's store; blocks.
+    /// Removes uncommitted blobs from a stopped daemon's store; blocks the thread.
     package func removeLeftovers() { Files.remove(trees.staged.path) }
 
     // MARK: Uploads
@@ -199,7 +199,7 @@ package final class BlobStore: @unchecked Sendable {
         try await perform { [self] () throws(BlobError) in try reader(of: tree).blob(digest) }
     }
 
-    /// Begins to read a tree; blocks.
+    /// Begins to read a tree; blocks the thread.
     ///
     /// - Throws: `.notFound` when it is not stored here.
     package func reader(of tree: BlobDigest) throws(BlobError) -> TreeReader {
@@ -208,7 +208,7 @@ package final class BlobStore: @unchecked Sendable {
         return TreeReader(holding: tree, in: self)
     }
 
-    /// Opens a blob of a stored or damaged tree for a peer, which verifies it; blocks.
+    /// Opens a blob of a stored or damaged tree for a peer, which verifies it; blocks the thread.
     package func open(_ digest: BlobDigest, ofTree tree: BlobDigest) throws(BlobError) -> BlobFile {
         try load()
         guard catalog.anyRecord(of: tree) != nil else { throw BlobStore.absent(tree) }
@@ -220,7 +220,7 @@ package final class BlobStore: @unchecked Sendable {
         }
     }
 
-    /// Opens a verified blob of a tree that is still arriving, for a peer; blocks.
+    /// Opens a verified blob of a tree that is still arriving, for a peer; blocks the thread.
     package func open(arrived digest: BlobDigest) throws(BlobError) -> BlobFile {
         try load()
         guard trees.locate(digest) != nil else {
@@ -238,7 +238,7 @@ package final class BlobStore: @unchecked Sendable {
         }
     }
 
-    /// Opens a blob of an image for a peer, which verifies it; blocks.
+    /// Opens a blob of an image for a peer, which verifies it; blocks the thread.
     package func open(imageBlob digest: BlobDigest) throws(BlobError) -> BlobFile {
         try BlobFile(digest, in: images)
     }
@@ -252,7 +252,7 @@ package final class BlobStore: @unchecked Sendable {
 
     // MARK: For readers and writers
 
-    /// Loads the store's state from disk, once; blocks.
+    /// Loads the store's state from disk, once; blocks the thread.
     func load() throws(BlobError) {
         setup.lock()
         defer { setup.unlock() }
@@ -263,7 +263,7 @@ package final class BlobStore: @unchecked Sendable {
         sweeper.queue.add { [trees] in trees.measure() }
     }
 
-    /// Creates the store's folders on the first call; blocks.
+    /// Creates the store's folders on the first call; blocks the thread.
     func prepareForWriting() throws(BlobError) {
         setup.lock()
         defer { setup.unlock() }
@@ -278,7 +278,7 @@ package final class BlobStore: @unchecked Sendable {
         hasFolders = true
     }
 
-    /// Reports a tree as lost if a failed read shows that it is incomplete; blocks.
+    /// Reports a tree as lost if a failed read shows that it is incomplete; blocks the thread.
     ///
     /// Other trees may share the blob, so they are all checked in the background.
     func check(_ tree: BlobDigest, after error: BlobError) {

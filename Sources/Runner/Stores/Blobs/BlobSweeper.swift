@@ -91,7 +91,7 @@ final class BlobSweeper: @unchecked Sendable {
         }
     }
 
-    /// Removes the blobs of unfinished transfers that were last used before `time`; blocks.
+    /// Removes the blobs of unfinished transfers that were last used before `time` (blocking).
     ///
     /// - Parameters:
     ///   - time: In nanoseconds since 1970.

@@ -20,7 +20,7 @@ package final class TreeReader: BlobSource, Sendable {
     /// The store's cache of summaries of manifest pages.
     package var pageCache: PageCache? { store.trees.pageCache }
 
-    /// Reads and verifies a blob; blocks.
+    /// Reads and verifies a blob; blocks the thread.
     ///
     /// - Throws: `.notFound` or `.corrupt`; if the tree needs the blob, the tree is reported as lost.
     package func blob(_ digest: BlobDigest) throws(BlobError) -> [UInt8] {

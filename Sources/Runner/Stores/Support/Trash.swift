@@ -37,7 +37,7 @@ package struct Trash: Sendable {
         }
     }
 
-    /// Deletes the trash's contents, ignoring errors; blocks.
+    /// Deletes the trash's contents, ignoring errors; blocks the thread.
     package func empty() {
         for name in Files.names(in: directory) { Files.remove("\(directory)/\(name)") }
     }

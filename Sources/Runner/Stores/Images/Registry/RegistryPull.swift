@@ -2,7 +2,7 @@ import Foundation
 import Glibc
 import Model
 
-/// Downloads one image from a registry into an OCI layout, with retries; blocks.
+/// Downloads one image from a registry into an OCI layout, with retries; blocks the thread.
 final class RegistryPull {
     private var skopeo: Skopeo
     private let host: RegistryHost

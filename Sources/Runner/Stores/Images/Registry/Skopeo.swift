@@ -1,6 +1,6 @@
 import Glibc
 
-/// Runs skopeo in a work directory, with bounds on its time and output; blocks.
+/// Runs skopeo in a work directory, with bounds on its time and output; blocks the thread.
 struct Skopeo {
     private let program: String
     private let work: String
