@@ -28,7 +28,8 @@ export function dataView(route) {
       ["Data set", "", ({ name, version, state }) => [
         name, remark(state === "current" ? version : `${version}, ${state}`, "mono"),
       ]],
-      ["Size", "short number", ({ tree }) => [bytes(tree.size_bytes), remark(`${number(tree.entries)} files`)]],
+      ["Size", "short number", ({ tree }) => bytes(tree.size_bytes)],
+      ["Entries", "short number wide", ({ tree }) => number(tree.entries)],
       ["Owner", "short wider", ({ owner }) => userLink(owner)],
       ["Put", "short number wide", ({ created }) => when(created)],
       ["Removed", "short number wide", (version) => version.kept_until && when(version.kept_until)],

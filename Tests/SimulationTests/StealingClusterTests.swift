@@ -75,8 +75,10 @@ import Testing
         #expect(quick.costs.denials == eager.costs.denials)
     }
 
-    /// An eager run delivers every update to every node. If the backlog exceeds the scan window,
-    /// nodes with free room then scan the queue more often, so the results differ slightly.
+    /// An eager run delivers every update to every node.
+    ///
+    /// If the backlog exceeds the scan window, nodes with free room then scan the queue more often,
+    /// so the results differ slightly.
     @Test(.slow) func `with a long backlog, lazy and eager runs are close`() throws {
         let setting = Setting(nodes: 20, cpus: "0.1", bursts: true)
         let study = try setting.study()

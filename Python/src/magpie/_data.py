@@ -19,11 +19,12 @@ def with_versions(
     own = [_parts(word) for word in texts(options.get("data"))]
     mounts = list(own)
     if project:
-        # As in the client, an option replaces the file's entry with the same name or path.
+        # As in the client, an option replaces the file's entry with the same path.
         paths = {os.path.abspath(os.path.expanduser(path or name)) for name, _, path in own}
+        unplaced = {name for name, _, path in own if not path}
         for name, version, path in map(_parts, project.data):
             place = os.path.normpath(project.folder / os.path.expanduser(path or name))
-            if place not in paths and all(name != other for other, _, _ in own):
+            if place not in paths and name not in unplaced:
                 mounts.append((name, version, place))
     if all(version for _, version, _ in mounts):
         return dict(options)

@@ -2,7 +2,7 @@ import Model
 
 /// Validates the reference scheduler and the ideal shares used in multi-user studies.
 extension Validation {
-    /// The example of Ghodsi et al. (2011): a machine with 9 cores and 18 GB, user A with tasks of
+    /// The example of the DRF paper (2011): a machine with 9 cores and 18 GB, user A with tasks of
     /// 1 core and 4 GB, and user B with tasks of 3 cores and 1 GB.
     static let dominantResourceFairness = ValidationCase(
         name: "drf", source: "Ghodsi et al. 2011, Dominant Resource Fairness, section 4.1",

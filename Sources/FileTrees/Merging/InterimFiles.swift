@@ -147,8 +147,17 @@ package final class InterimFiles {
             createdFolders.remove(record.local)
             guard writers[record.local] == writer else { continue }
             writers[record.local] = nil
-            if let original = originals.removeValue(forKey: record.local), original.isSpare {
-                unlink(FileName(original.path).text)
+            guard let original = originals.removeValue(forKey: record.local), original.isSpare
+            else { continue }
+            let before = Self.status(of: record.local)
+            unlink(FileName(original.path).text)
+            // The backup may be a hard link to the file itself. Removing it then changes the file's
+            // ctime, which must not count as an edit.
+            if let before, origins.wasDownloaded(before, by: record.site.author),
+                let after = Self.status(of: record.local),
+                after.modifiedNanoseconds == before.modifiedNanoseconds
+            {
+                origins.recordDownload(after, by: record.site.author)
             }
         }
     }

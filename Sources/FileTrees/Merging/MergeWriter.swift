@@ -102,9 +102,7 @@ final class MergeWriter {
         options.force || isFromThisRun(local) || options.yields(local)
     }
 
-    /// Whether a local file was downloaded from the task or chunk being merged.
-    ///
-    /// A download from a sibling chunk or rank also counts, unless that sibling wrote the file.
+    /// Whether a local file came from this task or chunk, or from a sibling that did not write it.
     private func isFromThisRun(_ local: FileStatus) -> Bool {
         isEarlierVersion(local)
             || options.group.map { options.origins.wasDownloaded(local, by: $0) } == true
@@ -131,20 +129,17 @@ final class MergeWriter {
             if options.marks.deleted.contains(own) { return true }
             guard companion.isJournal else { return false }
             let isBrought = options.journals.contains(own)
-            // A journal downloaded from this task is stale if the results no longer contain it. If
-            // live sync is on, leave the removal to live sync.
+            // A downloaded journal is stale if the results lack it. Live sync removes its own.
             if isFromThisRun(companion.status) { return !isBrought && options.history == nil }
             guard options.origins.wasSent(companion.status) else { return true }
-            // If the download did not ask for the journal, assume that the task deleted it; older
-            // nodes do not report that deletion.
+            // Assume that the task deleted an unrequested journal; older nodes do not report that.
             return !isBrought
                 && (path == options.subpath
                     || options.downloads?.matches(own, isFolder: false) == false)
         }
     }
 
-    /// Whether `incoming` is a database whose downloaded journal files would replace local
-    /// journals, which must then be backed up with the local database.
+    /// Whether `incoming` is a database whose journals replace local ones, which need a backup.
     private func displacesJournals(_ incoming: IncomingEntry) -> Bool {
         let entry = incoming.new.entry
         guard options.marks.isMade(entry.path),
@@ -230,8 +225,7 @@ final class MergeWriter {
         throw BesideNames.exhaustion(beside: name, in: parent)
     }
 
-    /// Backs up and removes a local symlink that leads out of the destination, to make way for the
-    /// task's `entry`.
+    /// Backs up and removes a local symlink that leaves the destination, to make way for `entry`.
     private func setAside(
         _ link: FileStatus, named name: [UInt8], in parent: OutputFolder, for entry: TreeEntry
     ) throws(FileTreeError) {
@@ -394,14 +388,12 @@ final class MergeWriter {
         if let cache, let status = folder.status(of: FileName(name)) { cache.replace(with: status) }
     }
 
-    /// Replaces a local entry by renaming the downloaded entry over it; `false` if the local entry
-    /// has changed since it was checked.
+    /// Renames the download over a local entry; `false` if that entry has changed meanwhile.
     private func replace(
         _ local: FileStatus, at name: [UInt8], by new: NewEntry, keeps: Bool,
         along companions: [CompanionSet.Companion] = []
     ) throws(FileTreeError) -> Bool {
-        // Stat the local file again before each step: the user may edit it during a slow backup or
-        // a slow `close` on a network file system.
+        // Check the local file before each step: the user may edit it during a slow backup or close.
         func status() -> FileStatus? { new.folder.file.status(of: FileName(name)) }
         guard keeps || !companions.isEmpty || status() != local else {
             return try rename(new, to: name, replaces: true)

@@ -408,8 +408,7 @@ package struct Stealer: Sendable {
             in: &queue, before: next, pass.order, priorityMin: levelMin,
             lead: lead ?? PassedTask.lead, room: room,
             capacity: free.capacity, at: now)
-        // The waiting tasks are overtaken only if this node is about to claim a different task,
-        // which is rare.
+        // Waiting tasks are overtaken only if this node is about to claim another, which is rare.
         var trial = pass
         guard
             passed.isEmpty || kept != nil
@@ -477,8 +476,7 @@ package struct Stealer: Sendable {
     /// Whether the node takes no tasks for a while, since it could not make a container.
     package var isBackingOff: Bool { free.backoffEnd != nil }
 
-    /// Backs off after a failed container creation; returns the length, or `nil` if already backing
-    /// off.
+    /// Backs off after a failed container creation; returns how long, or `nil` during a backoff.
     ///
     /// Without the backoff, the node would stay the least loaded, and claim and fail every task.
     mutating func couldNotMake(at now: Instant) -> Duration? {

@@ -20,6 +20,21 @@ struct DataCommand: AsyncParsableCommand {
         subcommands: [
             DataListCommand.self, DataPutCommand.self, DataGetCommand.self, DataRemoveCommand.self,
         ], defaultSubcommand: DataListCommand.self)
+
+    /// Names the schedules that go on using a version whose `NAME@VERSION` starts with `prefix`.
+    static func noteSchedules(using prefix: String, except current: String = "", _ node: Connection)
+        async
+    {
+        for schedule in (try? await node.schedules()) ?? [] {
+            let mounts = try? await node.schedule(schedule.id).spec?.data
+            let labels = (mounts ?? []).map { String($0.prefix { $0 != ":" }) }
+            guard let label = labels.first(where: { $0.hasPrefix(prefix) && $0 != current })
+            else { continue }
+            Output.notice(
+                "the schedule \(schedule.name) goes on using \(label), until you remove the schedule"
+            )
+        }
+    }
 }
 
 /// `client data list`: lists the stored versions of data sets.
@@ -50,7 +65,7 @@ struct DataListCommand: AsyncParsableCommand {
 
     static func table(_ versions: [DataView], isWide: Bool) -> Table {
         var table = Table(header: [
-            "NAME", "VERSION", "SIZE", "FILES", "OWNER", "PUT", "KEPT", "NODES",
+            "NAME", "VERSION", "SIZE", "ENTRIES", "OWNER", "PUT", "KEPT", "NODES",
         ])
         for version in versions {
             let nodes = version.nodes.prefix(isWide ? .max : nodesMax)
@@ -86,7 +101,9 @@ struct DataPutCommand: AsyncParsableCommand {
 
     func run() async throws {
         let upload = try DataUpload(name, from: path, followsLinks: followLinks, common.connection)
-        Output.line("\(name)@\(try await upload.run().version)")
+        let label = "\(name)@\(try await upload.run().version)"
+        await DataCommand.noteSchedules(using: "\(name)@", except: label, try common.connection)
+        Output.line(label)
     }
 }
 
@@ -131,8 +148,17 @@ struct DataRemoveCommand: AsyncParsableCommand {
                 "data rm: only whole versions can be removed; to drop some files, put the set again"
             )
         }
+        let connection = try common.connection
+        var hasFailed = false
         for (name, version, _) in sets {
-            try await BlobAPI(common.connection).remove(data: name, version: version)
+            do {
+                try await BlobAPI(connection).remove(data: name, version: version)
+                await DataCommand.noteSchedules(using: "\(name)@\(version ?? "")", connection)
+            } catch let error as ServerError where sets.count > 1 {
+                Output.notice(error.message)
+                hasFailed = true
+            }
         }
+        if hasFailed { throw ClientExit(1) }
     }
 }

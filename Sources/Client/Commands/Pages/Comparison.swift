@@ -74,14 +74,19 @@ struct Comparison {
         let keyed = rows.map { row -> (kind: Int, number: Double, text: String, row: Row) in
             let text = column.text(row)
             guard let number = ResultFile.value(of: text) else {
-                return (text.isEmpty ? 3 : 1, 0, text, row)
+                // Sort a line such as `score 56` by its final number.
+                let end = text.split(whereSeparator: " =:".contains).last ?? text[...]
+                guard let number = ResultFile.value(of: String(end)), !number.isNaN else {
+                    return (text.isEmpty ? 3 : 1, 0, text, row)
+                }
+                return (1, number, String(text[..<end.startIndex]), row)
             }
             return number.isNaN ? (2, 0, "", row) : (0, number, "", row)
         }
         rows = keyed.sorted { left, right in
             guard left.kind == right.kind else { return left.kind < right.kind }
             let (first, second) = isReversed ? (right, left) : (left, right)
-            return (first.number, first.text) < (second.number, second.text)
+            return (first.text, first.number) < (second.text, second.number)
         }.map(\.row)
         return true
     }

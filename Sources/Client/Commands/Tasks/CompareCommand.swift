@@ -72,6 +72,9 @@ struct CompareCommand: AsyncParsableCommand {
         }
         comparison.notices.forEach(Output.notice)
         guard !isSorted, let sort else { return }
+        guard read.isEmpty || tasks.allSatisfy(\.isTerminal) else {
+            return Output.notice("not sorted, since no row has a column \(sort) yet")
+        }
         let keys = comparison.keys
         throw ClientFailure(
             "--sort: there is no column \(sort)\(read.isEmpty ? " without --read" : ""); there are "

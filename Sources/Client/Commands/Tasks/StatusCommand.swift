@@ -41,7 +41,7 @@ struct StatusCommand: AsyncParsableCommand {
             Output.lines(
                 await lines(of: task, advice, connection, isTerminal: Screen.columns != nil))
             await OutputTail.show(for: task, connection)
-            if task.array == nil { Output.notice(advice.line(for: task)) }
+            Output.notice(task.array == nil ? advice.line(for: task) : advice.memoryLine)
             await NetworkHint.show(for: task, connection)
         }
     }

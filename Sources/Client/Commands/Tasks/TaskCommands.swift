@@ -5,6 +5,7 @@ import ControlAPI
 import JobRuntime
 import Model
 import Submission
+import Workspace
 
 /// `client logs`: a task's output.
 struct LogsCommand: AsyncParsableCommand {
@@ -209,9 +210,10 @@ struct WaitCommand: AsyncParsableCommand {
         for id in ids { tasks.append(try await connection.findTask(id)) }
         var ends = TaskWaiter(of: tasks, connection)
         var code: Int32 = 0
-        for task in tasks.map(\.id) {
+        for (task, spec) in tasks.map({ ($0.id, $0.spec) }) {
             let end = try await ends.end(of: task)
             Output.line(tasks.count > 1 ? "\(task) \(end.state)" : end.state.name)
+            await Steps.showKeptDeletions(for: end, sentAs: spec, connection)
             let advice = await RetryAdvice(for: end, connection)
             let own = TaskEnd.code(
                 ofAwaited: end, name: tasks.count > 1 ? task : nil, advice: advice)

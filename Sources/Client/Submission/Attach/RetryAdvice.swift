@@ -8,6 +8,8 @@ import Model
 package struct RetryAdvice {
     private var memoryBytes: UInt64?
     private var timeoutSeconds: Double?
+    /// The indices of the examined array members that ran out of memory.
+    private var killedMembers: [String] = []
 
     /// How many of an array's failed members are looked at.
     private static let membersMax = 20
@@ -24,6 +26,9 @@ package struct RetryAdvice {
         for id in ids {
             guard let whole = try? await connection.task(id) else { return }
             note(whole)
+            if whole.outOfMemory, let member = MemberID(id) {
+                killedMembers.append("\(member.index)")
+            }
         }
     }
 
@@ -31,6 +36,13 @@ package struct RetryAdvice {
     package var options: [String] {
         (memoryBytes.map { ["--memory", Quantities.text(bytes: $0)] } ?? [])
             + (timeoutSeconds.map { ["--timeout", Self.text(seconds: $0)] } ?? [])
+    }
+
+    /// Names the array members that ran out of memory; `nil` if none did.
+    package var memoryLine: String? {
+        killedMembers.nonEmpty.map {
+            "member\($0.count > 1 ? "s" : "") \($0.listed(of: $0.count)) ran out of memory"
+        }
     }
 
     /// The command that retries a task.

@@ -29,6 +29,7 @@ package enum TaskEnd {
         if let array = task.array, task.state != .complete {
             let subject = name.map { "array \($0)" } ?? "the array"
             for line in ArrayText.summary(of: task, array, subject: subject) { Output.notice(line) }
+            Output.notice(advice.memoryLine)
             Output.notice(
                 "to run the members that are not complete again: \(advice.command(for: task))")
         } else if let words = words(on: task) {

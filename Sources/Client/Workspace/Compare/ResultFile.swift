@@ -40,7 +40,7 @@ package struct ResultFile: Equatable, Sendable {
             fields = try Self.record(in: lines, isGrowing: isGrowing).fields(named: nil, or: name)
         } else {
             if isGrowing, !rest.isEmpty, lines.count > 1 { lines.removeLast() }
-            if let assignments = Self.assignments(in: lines) {
+            if let assignments = ResultLines(lines)?.fields {
                 fields = assignments
             } else {
                 fields = try ResultTable(lines, name: name).fields
@@ -88,20 +88,6 @@ package struct ResultFile: Equatable, Sendable {
                 .first
         else { throw InvalidInput("is not valid JSON") }
         return last
-    }
-
-    /// Reads lines such as `loss: 0.3` or `loss=0.3`; `nil` if any line has another form.
-    private static func assignments(in lines: [String]) -> [Field]? {
-        var (names, texts) = ([String](), [String: String]())
-        for line in lines where !line.allSatisfy(\.isWhitespace) && line.first != "#" {
-            guard let cut = line.firstIndex(where: ":=".contains), line.first?.isLetter == true,
-                !line[..<cut].contains(where: ",;\t".contains), !line.hasPrefix("sep=")
-            else { return nil }
-            let name = line[..<cut].trimmingCharacters(in: .whitespaces)
-            guard let text = number(in: String(line[cut...].dropFirst())) else { continue }
-            if texts.updateValue(text, forKey: name) == nil { names.append(name) }
-        }
-        return names.map { Field(name: $0, text: texts[$0] ?? "") }
     }
 }
 

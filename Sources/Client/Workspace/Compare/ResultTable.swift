@@ -59,11 +59,9 @@ struct ResultTable {
         }
         if let counter = Self.counters.lazy.compactMap(names.firstIndex).first, counter < last.count
         {
-            for row in data.reversed().prefix(while: {
-                $0.count == last.count && $0[counter] == last[counter]
-            }) {
-                last = zip(last, row).map { $0.isEmpty ? $1 : $0 }
-            }
+            last = Self.record(endingWith: last, in: data, counter: counter, names: names)
+        } else if let pairs = Self.pairs(in: rows) {
+            (names, last) = (pairs.map { $0[0] }, pairs.map { $0[1] })
         }
         var seen: Set<String> = []
         for (column, (heading, cell)) in zip(names, last).enumerated()
@@ -75,6 +73,41 @@ struct ResultTable {
                     name: isNew ? heading : "\(heading.nonEmpty ?? name).\(column + 1)", text: text)
             )
         }
+    }
+
+    /// Fills the empty cells of the last row from the rows with the same value in column `counter`.
+    ///
+    /// If those rows have only new metrics, as from a test after training, the record before them
+    /// is used too.
+    private static func record(
+        endingWith last: [String], in data: [[String]], counter: Int, names: [String]
+    ) -> [String] {
+        var (rest, merged) = (data[...], last)
+        func mergeRows(like model: [String]) {
+            while let row = rest.last, row.count == last.count, row[counter] == model[counter] {
+                merged = zip(merged, rest.removeLast()).map { $0.isEmpty ? $1 : $0 }
+            }
+        }
+        mergeRows(like: last)
+        let metrics = merged.indices.filter { !merged[$0].isEmpty && !counters.contains(names[$0]) }
+        let areNew = rest.allSatisfy { row in
+            row.count == last.count && metrics.allSatisfy { row[$0].isEmpty }
+        }
+        if areNew, !metrics.isEmpty, let previous = rest.last { mergeRows(like: previous) }
+        return merged
+    }
+
+    /// The rows of a table with one name and one value in each, as `metric,value` or a pandas
+    /// Series has them; `nil` for any other table.
+    private static func pairs(in rows: [[String]]) -> [[String]]? {
+        var pairs = rows.filter { !isNote($0) }
+        guard pairs.allSatisfy({ $0.count == 2 }), let first = pairs.first else { return nil }
+        let hasHeading = first[0].isEmpty && first[1] == "0" || first[1].lowercased() == "value"
+        if hasHeading { pairs.removeFirst() }
+        guard hasHeading || isNumber(first[1]), pairs.allSatisfy({ $0[0].first?.isLetter == true })
+        else { return nil }
+        var seen: Set<String> = []
+        return pairs.reversed().filter { seen.insert($0[0]).inserted }.reversed()
     }
 
     /// Whether `separator` splits the table into columns; without headings, `1,5` is one number.

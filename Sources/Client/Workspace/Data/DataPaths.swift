@@ -15,8 +15,7 @@ package enum DataPaths {
         }
     }
 
-    /// Combines `--data` values with those in `magpie.toml`; `--data` wins for the same name or
-    /// path.
+    /// Combines `--data` values with those in `magpie.toml`; `--data` wins for the same path.
     ///
     /// A `--data` value without a path uses the path that `magpie.toml` gives for that data set.
     static func resolve(_ own: [String], listed: [String], in project: Project) throws -> [String] {
@@ -33,7 +32,7 @@ package enum DataPaths {
         }
         let taken = mounts(given)
         return defaults.filter { mount in
-            !taken.contains { $0.name == mount.name || $0.path == mount.path }
+            !taken.contains { $0.path == mount.path }
         }.map(\.text) + given
     }
 
@@ -43,6 +42,24 @@ package enum DataPaths {
     /// The mount points of a task's data sets in `/work`; local files there are not uploaded.
     static func inWork(of spec: SpecView) -> [TreePath] {
         all(of: spec).filter { $0.lies(in: TaskFiles.directory) }.compactMap { try? TreePath($0) }
+    }
+
+    /// A notice for each data set that hides local files of the project from the task.
+    static func notices(for spec: SpecView, in project: Project) -> [String] {
+        mounts(spec.data ?? []).filter { $0.path.lies(in: TaskFiles.directory) }.compactMap {
+            let inside = LocalPath($0.path).below(TaskFiles.directory)
+            let (local, word) = (
+                LocalPath(inside, in: project.top), Shell.quoted(project.way(to: inside))
+            )
+            guard let type = local.type else { return nil }
+            guard type == S_IFDIR else {
+                return
+                    "in the task, \(word) is a folder with the files of the data set \($0.name), "
+                    + "and not your file"
+            }
+            return "in the task, \(word) is the data set \($0.name), and not your folder; to make "
+                + "your folder the set's next version, run: client data put \($0.name) \(word)"
+        }
     }
 
     private static func mounts(_ words: [String]) -> [DataMount] {

@@ -130,6 +130,11 @@ package struct DataUpload: Sendable {
     }
 
     private func noteOmissions(_ result: PackResult) {
+        if !source.destination.isRoot {
+            let path = Shell.quoted("\(name)/\(source.destination)")
+            Output.notice(
+                "a set is a folder, so with --data \(name) a task has the file at \(path)")
+        }
         if Files.exists("\(source.path)/.git") { Output.notice("left out .git") }
         guard let link = result.looseLinks.first else { return }
         let more = result.looseLinks.count > 1 ? " and of others" : ""

@@ -93,7 +93,9 @@ package struct Follower: Sendable {
             group.cancelAll()
         }
         guard let signal = interruption.signal else { return }
-        throw ClientFailure("stopped following; the task goes on", code: 128 + signal)
+        throw ClientFailure(
+            "stopped following; the task goes on, and the files that have arrived stay even if it removes them",
+            code: 128 + signal)
     }
 
     /// Whether the task has ended or was collected, which would explain a failed download.

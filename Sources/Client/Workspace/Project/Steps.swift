@@ -44,6 +44,26 @@ package struct Steps {
         "merged \(task) \(folder)"
     }
 
+    /// Warns if an ended task saw files that a parent had deleted without `--delete`.
+    package static func showKeptDeletions(
+        for task: TaskView, sentAs spec: SpecView?, _ connection: Connection
+    ) async {
+        guard let spec, spec.atHome == true, task.state != .canceled else { return }
+        for id in (spec.dependencies ?? []).map(\.task).distinct.suffix(ancestorsMax) {
+            guard let step = try? await connection.task(id), step.spec?.delete != true,
+                step.spec?.resultFolder == spec.resultFolder,
+                let remark = step.remarks.first(where: {
+                    $0.cause == OutputRemark.Cause.deletedInputs.rawValue
+                })
+            else { continue }
+            let name = step.name ?? String(id.suffix(12))
+            Output.notice("earlier step \(name): \(remark.message)")
+            Output.notice(
+                "\(name) had no --delete, so this task saw those files if your folder still had them"
+            )
+        }
+    }
+
     /// Adds `--upload-from` dependencies on the `given` parents and their ancestors, oldest first.
     package mutating func expand(_ given: [DependencyView]) async throws -> [DependencyView] {
         let named = given.filter { $0.upload != nil || $0.condition == nil }

@@ -20,6 +20,8 @@ package struct LeftBehind: Sendable {
     var exported: ExportedVariables?
     /// Returns the option that would send a path in the user's home with the task, if any.
     var homeOption: @Sendable (String) -> String? = { _ in nil }
+    /// The notices of data sets that hide local files; repeated if the task missed a file.
+    var dataNotices: [String] = []
 
     /// A shell's exit code for an unknown command.
     private static let notFoundCode: Int32 = 127
@@ -45,6 +47,9 @@ package struct LeftBehind: Sendable {
             if let program = SystemProgram(missedIn: output, by: spec, shell: variables) {
                 program.advice(node: task.node, typed: .current).forEach(Output.notice)
                 return true
+            }
+            if (Self.signs + ["is a directory"]).contains(where: output.lowercased().contains) {
+                dataNotices.forEach(Output.notice)
             }
             Output.notice(
                 exported?.text { name, cause in
@@ -72,7 +77,7 @@ package struct LeftBehind: Sendable {
         }
         if output.contains("Invalid cross-device link") {
             return (
-                "a task cannot rename across mounts, nor on a rootless node a large folder of its inputs; use mv or shutil.move",
+                "a task cannot rename across mounts, nor on a rootless node a large folder of its inputs; use mv or shutil.move, and a symlink in place of a hard link",
                 nil
             )
         }

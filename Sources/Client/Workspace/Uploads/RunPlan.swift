@@ -140,6 +140,8 @@ package struct RunPlan {
                 )
             }
             settle(in: project, files, onNodes: onNodes, age: age)
+            leftBehind.dataNotices = DataPaths.notices(for: spec, in: project)
+            firstNotices += leftBehind.dataNotices
             export(shell, visible, given: given)
         } else if !hasOwnRoot, !environment.contains(where: { $0.hasPrefix("PATH=") }),
             let path = NodeSoftware.searchPath(of: shell, in: onNodes)

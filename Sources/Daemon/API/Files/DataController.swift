@@ -5,7 +5,7 @@ import Hummingbird
 import Model
 import Runner
 
-/// The data sets: their names, versions and copies. Their files travel as any other tree.
+/// The data sets: their names, versions and copies; their files travel as any other tree.
 struct DataController: Sendable {
     private let driver: NodeDriver
     private let access: FileAccess

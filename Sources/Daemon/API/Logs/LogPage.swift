@@ -55,7 +55,7 @@ struct LogPage {
         }
         for notice in notices(of: look) { try buffer.write(json: notice) }
         let runs = LogPage.runs(of: entries, areTimed: query.hasTimes)
-        let isNewAttempt = goesOn(to: look.cursor.attempt)
+        let isNewAttempt = goesOn(to: look.cursor.attempt) && !look.wasPassedOn
         for (index, run) in runs.enumerated() {
             let isLast = index == runs.count - 1
             var frame = LogFrame(run)

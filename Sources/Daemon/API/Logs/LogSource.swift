@@ -16,6 +16,8 @@ struct LogLook: Sendable {
     var end: TaskStatus?
     /// The attempt whose output ended because it was preempted, and the task that preempted it.
     var preemption: (attempt: FencingToken, task: TaskID)?
+    /// Whether the attempt that was read never ran, because its node lacked the folder of a volume.
+    var wasPassedOn = false
 }
 
 /// Reads the log of a task or of a chunk, from one attempt to the next.
@@ -147,6 +149,8 @@ struct LogSource: Sendable {
         if chunk.isCopy, chunk.entries.isEmpty, !chunk.isCut, !isOver, goesOn(status) {
             return try await readRest(query, attempt, start)
         }
+        let ending = status.attempts.first { $0.token == attempt }?.reason ?? ""
+        if case .volumeMissing = OutcomeReason(stored: ending).cause { look.wasPassedOn = true }
         // Report a truncated log only once, at the next attempt or the task's end.
         if status.token != attempt || status.state.isTerminal {
             look.hasGap = look.hasGap || chunk.isCut
