@@ -9,7 +9,7 @@ struct BlobTransfer {
     let source: Int
     /// The sender's daemon instance; the connection ends when that daemon stops.
     let sourceInstance: UInt64
-    let bytesPerSecond: Int64
+    var bytesPerSecond: Int64
     /// The number of bytes that the transfer's next step delivers.
     var stepBytes: UInt64 = 0
     var receivedBytes: UInt64 = 0
@@ -74,9 +74,11 @@ extension World {
         var next = transfer
         next.lastProgress = now
         next.receivedBytes += transfer.stepBytes
-        let stepBytesMax = transfer.bytesPerSecond * BlobTransfer.stepTime / 1_000_000_000
+        // A slow link is a fault, and ends with the others.
+        if !isSafetyPhase { next.bytesPerSecond = Int64(World.fetchBytesPerSecond) }
+        let stepBytesMax = next.bytesPerSecond * BlobTransfer.stepTime / 1_000_000_000
         next.stepBytes = min(sizeBytes - presentBytes, UInt64(stepBytesMax))
-        let delay = Int64(next.stepBytes) * 1_000_000_000 / transfer.bytesPerSecond
+        let delay = Int64(next.stepBytes) * 1_000_000_000 / next.bytesPerSecond
         schedule(.transfer(next), on: machine, after: delay)
         guard transfer.stepBytes > 0 else { return }
         tell(machine, .blobs(.progress(root, receivedBytes: next.receivedBytes)))

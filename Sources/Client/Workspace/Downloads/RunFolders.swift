@@ -29,6 +29,11 @@ struct RunFolders {
             }
             if isRun, subpath.contains(folder) { found.append(folder) }
         }
-        return found.filter { !origins.claim("\(place()) \(subpath) \($0)", as: member) }
+        // Claim the local path, which a copy of one subfolder shares with a copy of all results.
+        let depth = subpath.isRoot ? 0 : "\(subpath)".split(separator: "/").count - 1
+        return found.filter { folder in
+            let path = "\(folder)".split(separator: "/").dropFirst(depth).joined(separator: "/")
+            return !origins.claim("\(place())/\(path)", as: member)
+        }
     }
 }

@@ -95,7 +95,10 @@ struct TaskResults {
             return ClientFailure("\(subject) of task \(task.id) has no \(noun("files"))")
         }
         let subject = "task \(task.id) has no \(noun("output files"))"
-        guard task.isTerminal else { return ClientFailure("\(subject) yet") }
+        guard task.isTerminal else {
+            let hint = task.array == nil ? "" : "; for the files of running members, add --follow"
+            return ClientFailure("\(subject) yet\(hint)")
+        }
         let kept =
             task.spec?.files?.download.map {
                 "the files that match --download \($0.map(Shell.quoted).joined(separator: ", "))"
