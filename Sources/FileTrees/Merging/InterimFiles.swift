@@ -111,6 +111,7 @@ package final class InterimFiles {
     ) throws {
         defer { origins.save() }
         try reclaimDatabases(of: writer, note: note)
+        if let attempt { try backUpRewritten(of: writer, by: attempt, listing, note: note) }
         // Also remove a synced file whose mode changed, since a merge would keep its old mode.
         let gone = (records[writer] ?? [:]).filter { path, record in
             let (old, new) = (record.item.entry, listing.items[path]?.entry)
@@ -151,14 +152,8 @@ package final class InterimFiles {
             else { continue }
             let before = Self.status(of: record.local)
             unlink(FileName(original.path).text)
-            // The backup may be a hard link to the file itself. Removing it then changes the file's
-            // ctime, which must not count as an edit.
-            if let before, origins.wasDownloaded(before, by: record.site.author),
-                let after = Self.status(of: record.local),
-                after.modifiedNanoseconds == before.modifiedNanoseconds
-            {
-                origins.recordDownload(after, by: record.site.author)
-            }
+            // If the content has not changed, the backup was a hard link to the file itself.
+            if let before { recordAgain(record, after: before) }
         }
     }
 
@@ -192,6 +187,35 @@ package final class InterimFiles {
         }
         withhold(local)
         return false
+    }
+
+    /// Backs up an earlier attempt's files that `attempt` has with other content.
+    ///
+    /// If the earlier attempt's node is lost, the local file is the only copy.
+    private func backUpRewritten(
+        of writer: Int, by attempt: String, _ listing: FileListing, note: (MergeNote) -> Void
+    ) throws {
+        for (path, record) in records[writer] ?? [:] where record.attempt != attempt {
+            guard let new = listing.items[path], new.entry.kind == .file,
+                new.entry.mode == record.item.entry.mode,
+                !new.extents.starts(with: record.item.extents), writers[record.local] == writer,
+                let status = Self.status(of: record.local), status.kind == .file,
+                origins.wasDownloaded(status, by: record.site.author)
+            else { continue }
+            let backup = try backUp(record, copies: status.sizeBytes <= Self.copiedSizeBytesMax)
+            note(.replaced(Self.text(record.local), keptIn: backup.folder))
+            records[writer]?[path]?.attempt = attempt
+            recordAgain(record, after: status)
+        }
+    }
+
+    /// Keeps a file recorded as downloaded after adding or removing a hard link changed its ctime.
+    private func recordAgain(_ record: Record, after before: FileStatus) {
+        guard origins.wasDownloaded(before, by: record.site.author),
+            let status = Self.status(of: record.local),
+            status.modifiedNanoseconds == before.modifiedNanoseconds
+        else { return }
+        origins.recordDownload(status, by: record.site.author)
     }
 
     private func withhold(_ local: [UInt8]) {

@@ -53,7 +53,7 @@ package final class Download: @unchecked Sendable {
 
         /// Whether `path` is the new name of the copied item, rather than a folder to copy into.
         var namesCopy: Bool {
-            LocalPath(path).type != S_IFDIR && path.utf8.last != UInt8(ascii: "/")
+            !isApart && LocalPath(path).type != S_IFDIR && path.utf8.last != UInt8(ascii: "/")
         }
     }
 

@@ -21,6 +21,8 @@ struct ExportedVariables: Sendable {
     private(set) var settings: [String] = []
     /// The withheld variables, except those of the login session.
     private(set) var staying: [(name: String, cause: Cause)] = []
+    /// Returns the option that would send a path in the user's home with the task, if any.
+    var homeOption: @Sendable (String) -> String? = { _ in nil }
 
     private let shell: [String: String]
 
@@ -116,10 +118,13 @@ struct ExportedVariables: Sendable {
         let option = all.first { Self.sendable.contains($0.cause) }.map {
             "; to send one, list it under env in \(ProjectFile.name), or add: --env \(Shell.quoted($0.name))"
         }
-        return "variables that stay here: \(list)"
-            + (hasPaths
-                ? "; use paths inside the project, or name one in your home with --home-path" : "")
-            + (option ?? "")
+        let inHome = all.filter { $0.cause == .path }.compactMap { variable in
+            shell[variable.name].flatMap(homeOption).map { "for \(variable.name), add: \($0)" }
+        }
+        let cure =
+            inHome.first
+            ?? "use paths inside the project, or name one in your home with --home-path"
+        return "variables that stay here: \(list)\(hasPaths ? "; \(cure)" : "")\(option ?? "")"
     }
 
     private static func isOfLogin(_ name: String) -> Bool {

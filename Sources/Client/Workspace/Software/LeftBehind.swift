@@ -119,7 +119,33 @@ package struct LeftBehind: Sendable {
             }
             return ("\(thing) was not sent; to send it, add: \(option)", option)
         }
-        return searchedFolder(in: output, since: nanoseconds)
+        return searchedFolder(in: output, since: nanoseconds) ?? dotPath(missedIn: output)
+    }
+
+    /// A hint to send Git's settings, or the cache of a Python package whose download failed.
+    ///
+    /// The errors of both name no path.
+    private func dotPath(missedIn output: String) -> (text: String, option: String?)? {
+        guard plan.project != nil, let home = variables["HOME"] else { return nil }
+        if ["tell me who you are", "Git user name"].contains(where: output.contains),
+            Files.exists("\(home)/.gitconfig")
+        {
+            let option = "--home-path \(Shell.quoted("\(home)/.gitconfig"))"
+            return (
+                "a task's commits do not come back, and ~/.gitconfig was not sent; to send it, add: \(option)",
+                option
+            )
+        }
+        // Installers need the network anyway, and model caches are sent by entry.
+        let caches = Set(Files.names(in: "\(home)/.cache"))
+            .subtracting(["pip", "uv", "torch", "huggingface", "magpie"])
+        guard ["URLError", "ConnectionError"].contains(where: output.contains),
+            let name = caches.sorted().first(where: { output.contains("-packages/\($0)/") }),
+            let path = LocalPath("\(home)/.cache/\(name)").resolved,
+            plan.software?.sends(path) != true
+        else { return nil }
+        let option = "--with \(Shell.quoted("\(home)/.cache/\(name)"))"
+        return ("your cache of \(name) was not sent; to send it, add: \(option)", option)
     }
 
     /// A hint to send a subfolder of the user's home, if its path stands alone on a line of an

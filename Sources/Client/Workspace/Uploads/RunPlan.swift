@@ -211,8 +211,9 @@ package struct RunPlan {
             spec.environment ?? [], given.image != nil || given.rootfs != nil
         )
         let names = (environment + (spec.grid ?? [])).compactMap { $0.keyAndValue?.key }
-        let exported = ExportedVariables(
+        var exported = ExportedVariables(
             of: shell, except: Set(names), visible, hasOwnRoot: hasOwnRoot)
+        exported.homeOption = leftBehind.homeOption
         // Keep exported variables out of `localVariables`, whose values are displayed.
         self.spec.environment = (exported.settings + environment).nonEmpty
         (self.variables, leftBehind.exported) = (exported, exported)
