@@ -55,6 +55,23 @@ def test_a_call_has_the_paths_of_its_caller(top, monkeypatch):
     assert (top / "results/latest").read_text() == "1"
 
 
+def test_calls_read_and_write_named_paths_in_the_home(top, tmp_path_factory, monkeypatch, capfd):
+    def copy(name):
+        (runs / name).write_text((runs / "seed").read_text())
+
+    monkeypatch.setenv("HOME", str(tmp_path_factory.mktemp("home")))
+    (runs := Path.home() / "runs").mkdir()
+    (runs / "seed").write_text("1")
+    with magpie.Executor(home_path=runs) as cluster:
+        cluster.submit(copy, "a").result()
+        list(cluster.map(copy, "bc"))
+        assert [(runs / name).read_text() for name in "abc"] == ["1"] * 3
+    with magpie.Executor(1, env={"OUT": str(runs)}) as cluster:
+        cluster.submit(copy, "d").result()
+    assert (top / ".magpie-home/runs/d").read_text() == "1"
+    assert "pass their folder as home_path" in capfd.readouterr().err
+
+
 def test_a_caller_that_logs_to_a_tracker_keeps_its_worker(top, lasting_workers, capfd):
     with magpie.Executor(1) as cluster:
         workers = set()

@@ -42,7 +42,7 @@ _RESERVED = (
 # Options that apply to a single call, or that need an attached task or an array.
 _PER_CALL = (
     *("checkpoint", "timeout", "restart", "max_attempts", "on_partition", "patience"),
-    "stop_signal",
+    *("stop_signal", "home_path"),
     *("delete", "publish", "dry_run", "after_member", "keep_order", "max_failures", "tag"),
 )
 
