@@ -68,8 +68,7 @@ def test_calls_read_and_write_named_paths_in_the_home(top, tmp_path_factory, mon
         assert [(runs / name).read_text() for name in "abc"] == ["1"] * 3
     with magpie.Executor(1, env={"OUT": str(runs)}) as cluster:
         cluster.submit(copy, "d").result()
-    assert (top / ".magpie-home/runs/d").read_text() == "1"
-    assert "pass their folder as home_path" in capfd.readouterr().err
+    assert f"will not come back; to get it, pass home_path='{runs}'" in capfd.readouterr().err
 
 
 def test_a_caller_that_logs_to_a_tracker_keeps_its_worker(top, lasting_workers, capfd):

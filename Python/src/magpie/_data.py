@@ -29,7 +29,7 @@ def with_versions(
     if all(version for _, version, _ in mounts):
         return dict(options)
     try:
-        sets = json.loads(cluster.ask("data", "list", "-o", "json", wanted=lambda: True))
+        sets = json.loads(cluster.ask("data", "-o", "json", wanted=lambda: True))
     except ClientError:
         # An unreachable node is reported later, through the futures.
         return dict(options)

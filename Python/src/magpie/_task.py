@@ -57,6 +57,8 @@ class WorkerTask:
         output, notices = self._cluster.with_retries(attempt, wanted)
         self.id = output.strip()
         self._show(notices)
+        if self._workspace.is_project and not self._workspace.has_started:
+            self._warn_of_home_paths()
         # A worker's outputs need not be kept after its end. An older node refuses `discard`.
         with contextlib.suppress(ClientError):
             self._cluster.run("discard", self.id, stderr=subprocess.DEVNULL)
@@ -122,6 +124,15 @@ class WorkerTask:
             self._forward.kill()
             self._forward.wait()
         shutil.rmtree(self.folder, ignore_errors=True)
+
+    def _warn_of_home_paths(self) -> None:
+        """Warns that a worker only reads the paths in the home that options such as `env` name."""
+        with contextlib.suppress(ClientError):
+            for name in self.peek().json.get("spec", {}).get("home_paths", ()):
+                self._cluster.say_once(
+                    f"magpie: what calls write to ~/{name} will not come back; "
+                    f"to get it, pass home_path={str(Path.home() / name)!r}"
+                )
 
     def _show(self, notices: list[str]) -> None:
         """Shows the client's notices without the reason for a wait: the dispatcher reports that."""

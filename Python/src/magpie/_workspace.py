@@ -33,6 +33,7 @@ class Workspace:
         parallel_max: int | None,
     ) -> None:
         self.folder = environment.folder
+        self.is_project = environment.project is not None
         self.local_files = LocalFiles(environment)
         self._environment = environment
         self._options = {name: value for name, value in options.items() if name != "here"}
@@ -40,7 +41,7 @@ class Workspace:
         self._numbers = itertools.count()
         #: Serialises uploads, so that later ones find the environment and the data on the node.
         self.uploading = threading.Lock()
-        self._has_started = False
+        self.has_started = False
         self._temporary = Path(tempfile.mkdtemp(prefix="magpie-calls-"))
         self._id = os.urandom(16).hex()
         self._results = self.folder / f".magpie-results-{os.urandom(4).hex()}"
@@ -73,7 +74,7 @@ class Workspace:
 
     def note_start(self) -> None:
         """Notes that a worker has started, so that later ones do not wait for `at` again."""
-        self._has_started = True
+        self.has_started = True
 
     def process_options(self) -> dict[str, Any]:
         """The folder and the environment in which `client run` is started."""
@@ -87,7 +88,7 @@ class Workspace:
         (inputs / "identity").write_bytes(pickle.dumps((secret, self._id)))
         # A worker holds no work worth waiting for: its calls go to another one.
         options: dict[str, Option] = {"on_partition": "rerun"}
-        if self._has_started:
+        if self.has_started:
             options["at"] = None
         outputs = [f"{CALLS}/{RESULTS}", f"{CALLS}/{BATCHES}"]
         cache = f"--env={CACHE_VARIABLE}={CACHE}"

@@ -21,8 +21,6 @@ from .watching import Watch
 _LINES_MAX = 20
 # The call number for files that processes write as they exit.
 _EXIT = 0
-# The folder in /work that is the task's home, if an option names a path in the caller's home.
-_HOME = ".magpie-home"
 # Linux follows no more symbolic links than this in one path.
 _LINKS_MAX = 40
 # The suffix of a database's journal, which is downloaded with the database.
@@ -176,12 +174,6 @@ class Batches:
                 if path in self._added:
                     self._say_once("removed", path, f"a call removed {path}; it stays at home")
                 return
-            if path.startswith(f"{_HOME}/"):
-                line = (
-                    f"a call's files in the home arrive in the project's {_HOME}; "
-                    "to get them in place, pass their folder as home_path"
-                )
-                self._say_once("home", _HOME, line)
             path, content = self._name(path, call, version)
         copy = f"{self._folder}/{self._filling}/{path}"
         os.makedirs(os.path.dirname(copy), exist_ok=True)
