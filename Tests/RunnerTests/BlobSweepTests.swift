@@ -92,6 +92,9 @@ import TreeFixtures
     {
         let sample = try SampleTree()
         store.uploads.begin("pets")
+        // Date the upload's marker by the store's clock.
+        let now = timeval(tv_sec: Int(store.clock() / 1_000_000_000), tv_usec: 0)
+        try #require(utimes("\(folder.path)/blobs/uploads/pets", [now, now]) == 0)
         try await fixture.send(sample)
         let restarted = try await BlobStoreFixture(in: folder.path)
         restarted.advance(by: .seconds(6 * 86_400))

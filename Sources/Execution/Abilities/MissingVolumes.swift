@@ -88,7 +88,7 @@ extension Allocation {
         _ membership: Membership
     ) -> [Action]? {
         guard failure.isVolumeMissing, phase == .creating, endCause == nil, claim.rank == nil,
-            spec.ranks == nil, let record = table.record(id.task),
+            !spec.spansNodes, let record = table.record(id.task),
             MissingVolumes.anyPeerMayHave(volumesOf: record, membership)
         else { return nil }
         let reason = OutcomeReason.Cause.volumeMissing(failure.message).text

@@ -8,6 +8,7 @@ package import Model
 /// and each page's size.
 package struct SavedManifest: BlobSource {
     let manifest: TreeManifest
+    /// The store's summaries of the pages that were read before.
     package let pageCache: PageCache?
     private let file: Descriptor
     private var places: [BlobDigest: (offset: Int, sizeBytes: Int)] = [:]
