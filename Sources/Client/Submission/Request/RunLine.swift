@@ -86,7 +86,7 @@ package struct RunLine {
             if isHere { files.inputs = nil }
             let isImplied =
                 spec.software != nil || spec.checkpoint != nil || isHere
-                || spec.dependencies?.contains { $0.upload != nil } == true
+                || spec.dependencies?.contains { $0.upload != nil } == true || spec.data != nil
             words += arguments(for: files, isImplied: isImplied)
         }
         return words + (spec.software.map(arguments) ?? [])

@@ -21,7 +21,7 @@ struct DataController: Sendable {
     }
 
     func check(_ context: APIContext) async throws -> Response {
-        let (name, author) = (try Self.name(in: context), context.caller.dataAuthor)
+        let (name, author) = (try await changeableName(in: context), context.caller.dataAuthor)
         let body: DataCheck = try await context.decode()
         let current = try await driver.read { node in
             Result { () throws(Refusal) -> DataVersion? in
@@ -52,7 +52,7 @@ struct DataController: Sendable {
     }
 
     func put(_ context: APIContext) async throws -> Response {
-        let name = try Self.name(in: context)
+        let name = try await changeableName(in: context)
         let view: TreeView = try await context.decode()
         let (tree, store) = (try view.tree(), driver.blobs.store)
         try await access.authorize(tree: tree.digest, for: context.caller)
@@ -77,18 +77,28 @@ struct DataController: Sendable {
 
     func remove(_ context: APIContext) async throws -> Response {
         let version = context.query.get("version")
-        let name = try Self.name(in: context)
+        let name = try await changeableName(in: context)
         if let version { _ = try DataMount.parts(of: "\(name)@\(version)") }
         let change = DataChange(name, .remove(version: version), by: context.caller.dataAuthor)
         try await driver.ask(.changeData(change), audit: context.audit)
         return Response(status: .noContent)
     }
 
-    private static func name(in context: APIContext) throws -> String {
+    /// The name of the data set to change; refuses another user's set early, as the core would later.
+    private func changeableName(in context: APIContext) async throws -> String {
         guard try DataMount.parts(of: context.id).name == context.id else {
             throw InvalidInput("id: expected only the name of a data set, got \(context.id)")
         }
-        return context.id
+        let (name, caller) = (context.id, context.caller)
+        let owners = try await driver.read { node in
+            node.dataSets.kept(at: NodeDriver.wallTime).filter { $0.name == name }.map(\.owner)
+        }
+        if caller.role != .admin, let owner = owners.first, !owners.contains(caller.name) {
+            throw AccessDenied.forbidden(
+                "the data set \(name) belongs to \(owner), and only its owner or an admin may "
+                    + "change it; use it as it is, or choose another name")
+        }
+        return name
     }
 
     /// The API views of data set versions; asks all reachable nodes which versions they store.
