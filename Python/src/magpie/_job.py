@@ -156,7 +156,8 @@ class Job:
 
     def _arrived(self, results: Path) -> list[str]:
         """The members whose files have arrived. The rest are collected when the client exits."""
-        if not self._is_array or not results.exists():
+        # A call's record does not list its files in the home, which arrive after the record.
+        if not self._is_array or self._workspace.has_home_paths or not results.exists():
             return []
         return [
             member

@@ -34,6 +34,7 @@ class Workspace:
     ) -> None:
         self.folder = environment.folder
         self.is_project = environment.project is not None
+        self.has_home_paths = bool(options.get("home_path"))
         self.local_files = LocalFiles(environment)
         self._environment = environment
         self._options = {name: value for name, value in options.items() if name != "here"}
