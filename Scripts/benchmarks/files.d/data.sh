@@ -17,6 +17,7 @@ case_data() {
     record "put of $set small files, client's memory, beside a tenth" MiB '<= 1.5' "${peak[1]}" "${peak[0]}"
     local ours=$figure
     # A set is synced when `put` ends, so the copies are too.
+    # shellcheck disable=SC2016 # The inner shell expands it.
     timed sh -c 'rsync -a data "$0/1" && rsync -a data "$0/2" && sync -f "$0"' "$work/copies"
     record "put of $set small files, beside rsync -a to two folders" s '< 1' "$ours" "$figure"
     find "$work/copies" -mindepth 1 -delete
