@@ -3,7 +3,7 @@ import Lock
 package import Messaging
 package import Model
 
-/// Carries out operators' requests to declare a node gone for good, which releases that node's
+/// Carries out operators' requests to declare a node gone permanently, which releases that node's
 /// waiting claims.
 package struct ForgetOperation: Sendable {
     /// How many requests may wait for the lock.

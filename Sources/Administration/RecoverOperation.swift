@@ -6,7 +6,7 @@ package import Model
 package import Table
 
 /// Carries out an operator's request to force a new quorum, after a majority of the voters is lost
-/// for good.
+/// permanently.
 package struct RecoverOperation: Sendable {
     private var request: RequestID?
 

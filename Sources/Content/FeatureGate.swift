@@ -113,7 +113,7 @@ package struct FeatureGate: Sendable {
     }
 
     /// Records and broadcasts an operator's declaration that `node`, which runs an older release,
-    /// is gone for good.
+    /// is gone permanently.
     package mutating func forget(_ node: NodeID) -> [Action] {
         guard isEnabled, let member = older.first(where: { $0.id == node }) else { return [] }
         let message = BlobMessage.forgotten(node, incarnation: member.incarnation)
@@ -122,7 +122,7 @@ package struct FeatureGate: Sendable {
     }
 
     /// Records a peer's report that an operator declared `node`, which runs an older release, gone
-    /// for good.
+    /// permanently.
     package mutating func learnForgotten(_ node: NodeID, incarnation: UInt64) -> [Action] {
         guard older.contains(where: { $0.id == node }), forgotten[node] ?? 0 < incarnation
         else { return [] }

@@ -37,7 +37,7 @@ package struct Membership: Sendable {
     /// The lowest feature level that this node requires of a joiner.
     package var requiredFeatures = FeatureLevel.initial
 
-    /// Whether the node has stopped for good: as a duplicate, after eviction or failure, or because
+    /// Whether the node has stopped permanently: as a duplicate, after eviction or failure, or because
     /// another process rotated its key.
     private(set) var isStopped = false
 

@@ -19,10 +19,10 @@ package enum LockEvent: Sendable {
     /// Release a claim, with a backoff before the next grant; `after` is how the attempt ended, or
     /// `nil` if it never ran.
     case release(TaskID, FencingToken, after: AttemptEnd? = .loss, notBefore: Duration)
-    /// Close a task for good. An unclaimed task has no token; `birth` lets the lock check whether
+    /// Close a task permanently. An unclaimed task has no token; `birth` lets the lock check whether
     /// it was already collected.
     case close(TaskID, FencingToken?, TaskOutcome, birth: BirthDot? = nil)
-    /// Declare a node gone for good; refused while its session lives.
+    /// Declare a node gone permanently; refused while its session lives.
     case forget(NodeID)
     /// As the leader, drop these claims of absent nodes; each success emits `dropped`.
     case drop([ContainerID])
@@ -40,7 +40,7 @@ package enum LockEvent: Sendable {
     case watermarkSigned(CommitWatermark)
     /// The signature passed to `checkWatermark` is valid.
     case watermarkChecked(CommitWatermark)
-    /// Force a new quorum from this node's task state, after most voters are lost for good;
+    /// Force a new quorum from this node's task state, after most voters are lost permanently;
     /// answered by `generationBegan` or `recoveryRefused`.
     case recover(LockRecovery)
     /// The daemon is about to stop for a while: if this node leads, let another voter lead.
@@ -77,7 +77,7 @@ package enum LockEffect: Sendable {
     case leaseExtended(SessionID, until: Instant)
     /// The lease now ends earlier; answer `guardConfirmed` once the guard has the deadline.
     indirect case leaseShortened(LeaseLimit, until: Instant)
-    /// The lease has ended: nothing may run under it any more. The session is dead for good.
+    /// The lease has ended: nothing may run under it any more. The session is dead permanently.
     case sessionLapsed(SessionID)
     /// The claim is released, or was no longer this node's.
     case released(TaskID, FencingToken)
@@ -188,7 +188,7 @@ package struct AcquireRequest: Hashable, Sendable {
         self.onPartition = onPartition == .pause ? .wait : onPartition
     }
 
-    /// Whether losing the current attempt would end the task for good, given the attempts and
+    /// Whether losing the current attempt would end the task permanently, given the attempts and
     /// failures in `count`.
     func isLast(_ count: AttemptCount) -> Bool {
         attemptsMax.map { count.used >= $0 } == true

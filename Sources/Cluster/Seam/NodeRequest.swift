@@ -47,7 +47,7 @@ package enum NodeRequest: Sendable {
     case revokeToken(String)
     /// Leave the cluster gracefully: give back claims, tell the others; answered by `accepted`.
     case leave
-    /// Declare a node gone for good, so its `--on-partition wait` tasks may run elsewhere.
+    /// Declare a node gone permanently, so its `--on-partition wait` tasks may run elsewhere.
     case forget(NodeID)
     /// Evict a node and, with `isCascading`, the nodes that it sponsored; answered by `evicted`
     /// once this node sees that the lock has committed the eviction.

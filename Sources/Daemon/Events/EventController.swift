@@ -76,7 +76,7 @@ struct EventController: Sendable {
         }
     }
 
-    /// Reports a task's changes until it has ended for good.
+    /// Reports a task's changes until it has ended permanently.
     ///
     /// The task's current state is sent at the start of a new stream, and whenever events were
     /// missed.

@@ -98,7 +98,7 @@ package struct Allocation: Sendable {
 
     /// Whether the node stops the task so that it starts over elsewhere.
     ///
-    /// False if a forced drain stops the task for good, so that its outputs are kept.
+    /// False if a forced drain stops the task permanently, so that its outputs are kept.
     var isHandedBack: Bool {
         endCause == .handedBack || endCause == .withdrawn || endCause?.preemptor != nil
             || [.drained, .displaced, .orphaned].contains(endCause) && survivesLoss

@@ -16,7 +16,7 @@ package final class FolderComparison {
         /// The topmost local paths that were not uploaded, yet had a file overwritten by an output.
         package var unsent: [TreePath] = []
         /// Local files that remain from older downloads, inside folders that were not uploaded and
-        /// that the task created anew.
+        /// that the task created again.
         package var leftovers: [TreePath] = []
     }
 

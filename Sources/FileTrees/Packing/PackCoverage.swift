@@ -33,7 +33,7 @@ struct PackCoverage {
 
 /// Determines which earlier blobs can be reused in a tree that other users will read.
 ///
-/// Whoever can read a tree can read all of its blobs. So a pack is reused only if all its files are
+/// A reader of a tree can read all of its blobs. So a pack is reused only if all its files are
 /// still in the upload, and unchanged. The plan is made without reading any file.
 package struct SharedUploadPlan: Sendable {
     /// The entry count and size that the packed tree would have.

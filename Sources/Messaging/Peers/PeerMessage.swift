@@ -32,7 +32,7 @@ package enum PeerMessage {
     case signalAnswer(MeasureID, Bool)
     /// The lock expired the node's session, so its claims up to this token are void.
     case gone(NodeID, FencingToken)
-    /// An operator declared the node gone for good, which frees its claims, including waiting
+    /// An operator declared the node gone permanently, which frees its claims, including waiting
     /// claims, whose fencing tokens are at most the given token.
     case forgotten(NodeID, FencingToken)
     /// A message about images.

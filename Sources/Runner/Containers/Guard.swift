@@ -29,7 +29,7 @@ final class Guard: @unchecked Sendable {
     private var lastLossCount = 0
     /// How many containers were frozen when the guard was last armed.
     private var frozenCount = 0
-    /// Whether the daemon disconnected for good; reconnecting would keep the guard from exiting.
+    /// Whether the daemon disconnected permanently; reconnecting would keep the guard from exiting.
     private var isReleased = false
     /// The end of the node's lease, which is the deadline to arm the guard with.
     private let wanted = Mutex<Instant?>(nil)
@@ -159,7 +159,7 @@ final class Guard: @unchecked Sendable {
         lock.withLock { connection < 0 && !reach() && Files.exists(socket) }
     }
 
-    /// Disconnects for good; the guard keeps running while containers depend on it.
+    /// Disconnects permanently; the guard keeps running while containers depend on it.
     func release() {
         arming.sync {
             lock.withLock {

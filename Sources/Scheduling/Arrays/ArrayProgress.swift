@@ -152,7 +152,7 @@ package struct ArrayProgress: Sendable {
 
     /// Whether no chunk runs or can ever start, on any node.
     ///
-    /// Either all chunks are closed, or stopped chunks fill all `parallelMax` slots for good.
+    /// Either all chunks are closed, or stopped chunks fill all `parallelMax` slots permanently.
     var hasEnded: Bool { closed.firstMissing(from: 0) >= gateEnd }
 
     /// Whether a chunk was closed because the array was stopped.
