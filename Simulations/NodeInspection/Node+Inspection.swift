@@ -51,6 +51,17 @@ extension Node {
         dispatcher.scheduler.keptRoom.map { dispatcher.arrays.owner(of: $0.task) }
     }
 
+    /// Whether this node is leaving a task to the nodes that have its data.
+    package func waitsForData(of task: TaskID) -> Bool { dispatcher.dataWaits.holdsBack(task) }
+
+    /// Whether this node sees `peer` as alive, and as able to run a task in its table.
+    package func expects(_ peer: NodeID, toRun task: TaskID) -> Bool {
+        guard let member = membership.member(peer), let record = table.record(task) else {
+            return false
+        }
+        return member.state == .alive && Eligibility.mayRun(record.spec, on: member.metadata)
+    }
+
     /// Whether a tree is on this node's disk.
     func hasTree(_ tree: BlobDigest) -> Bool { content.trees.stored[tree] != nil }
 

@@ -162,4 +162,8 @@ package enum NodeMutation: String, MutationSwitch {
     case forgetsDataSets
     /// Drops its copy of a data set to make room, although fewer than two other nodes have one.
     case dropsDataCopies
+    /// Leaves a task to the nodes that have its data for longer than a fetch would take.
+    case outwaitsFetch
+    /// Fails a task whose volume is missing here, although another node may have it.
+    case failsOnMissingVolume
 }

@@ -51,7 +51,7 @@ package struct Dispatcher: Sendable {
         arrays = TaskArrays(node: node, configuration, table, at: now)
         schedules = Schedules(configuration, table, at: now)
         ranks = TaskRanks(configuration)
-        dataWaits = DataWaits(policy: configuration.policy)
+        dataWaits = DataWaits(policy: configuration.policy, mutation: configuration.mutation)
         mutation = configuration.mutation
         blindDataDelayMax = configuration.policy.blindDataDelayMax
     }

@@ -22,6 +22,20 @@ import Testing
                 && report.counts.files[.dataUsed, default: 0] > 0)
     }
 
+    @Test func `a wait that outlasts a fetch is noticed`() {
+        let violations = (1...100 as ClosedRange<UInt64>).lazy.compactMap { seed in
+            var scenario = Scenario(seed: seed, nodeCount: 4, taskCount: 40)
+            (scenario.longTaskShare, scenario.arrayShare) = (1, 0)
+            scenario.capacity.cpuMillis = 1_000
+            (scenario.faultKinds, scenario.isSwarm, scenario.dataChance) = ([], false, 1)
+            (scenario.isBudgetTight, scenario.hasSmallDisks) = (false, false)
+            (scenario.isRollingUpgrade, scenario.awaitsCleanup) = (false, false)
+            (scenario.safetyPhase, scenario.mutation) = (.seconds(5), .node(.outwaitsFetch))
+            return World.run(scenario).violation?.message
+        }
+        #expect(violations.first { _ in true }?.contains("longer than a fetch") == true)
+    }
+
     @Test(arguments: [NodeMutation.forgetsDataSets, .dropsDataCopies])
     func `a broken rule is noticed within twenty seeds`(mutation: NodeMutation) {
         var violation: Violation?

@@ -11,6 +11,7 @@ import Testing
         (NodeMutation.ignoresQuickFailures, "after three quick failures"),
         (.backsOffAlone, "did not converge"),
         (.ignoresBusyGPUs, "that others have filled"), (.ignoresMachineFaults, "without its mount"),
+        (.failsOnMissingVolume, "no attempt failed with 125"),
     ])
     func `a broken rule is noticed in a run that passes without it`(
         mutation: NodeMutation, message: String

@@ -11,6 +11,13 @@ struct DataWorkload {
         let tree: FileTree
     }
 
+    /// One daemon's wait for the nodes that have a task's data; each attempt starts a new one.
+    struct Wait: Hashable {
+        let instance: UInt64
+        let task: TaskID
+        let attempts: [FencingToken]
+    }
+
     /// The name of the data set that tasks use; it is never removed.
     static let lastingName = "base"
     /// The name of the data set that is uploaded and removed again.
@@ -29,6 +36,8 @@ struct DataWorkload {
     var acknowledged: [Put: DiskIdentity] = [:]
     /// When each machine's clock last jumped.
     var lastJumps: [Int: Int64] = [:]
+    /// For each machine, the tasks that it left to other nodes at its last report.
+    var waits: [Int: [Wait: Instant]] = [:]
 
     init(seed: UInt64) {
         random = SeededGenerator(seed: seed ^ 0x6461_7461_2070_7574)

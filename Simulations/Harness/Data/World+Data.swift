@@ -1,5 +1,6 @@
 import Cluster
 import Model
+import NodeInspection
 
 /// Simulated users who upload and remove data sets, and the invariants of data sets.
 extension World {
@@ -66,6 +67,33 @@ extension World {
             data.sent.contains(.init(name: wanted.name, tree: tree)),
             machine.blobs.has(tree.digest)
         else { return checker.fail("\(machine.name) created \(id) without its data set", at: now) }
+    }
+
+    /// Checks that a node with room leaves a task to others no longer than a fetch would take.
+    func checkDataWaits(of machine: Machine) {
+        guard data.isOn, !files.isBudgetTight, results.disk == nil, machine.frozenUntil <= now,
+            let node = machine.node
+        else { return }
+        let time = machine.clock.local(at: now)
+        guard node.nextDeadline.map({ $0 > time }) == true else { return }
+        var waits: [DataWorkload.Wait: Instant] = [:]
+        for job in clients.jobs
+        where job.spec.array == nil && job.spec.dependencies.isEmpty && !job.spec.data.isEmpty {
+            guard node.ask({ $0.waitsForData(of: job.id) }), let task = node.task(job.id)
+            else { continue }
+            let wait = DataWorkload.Wait(
+                instance: machine.instance, task: job.id, attempts: task.attempts.map(\.token))
+            let start = data.waits[machine.index]?[wait] ?? time
+            waits[wait] = start
+            let bytes = (task.spec.uploads + task.spec.dataTrees).map(\.sizeBytes).max() ?? 0
+            // A node reviews its waits once a second.
+            guard (time - start).seconds > Double(bytes) / World.fetchBytesPerSecond + 1
+            else { continue }
+            checker.fail(
+                "\(machine.name) left \(job.id) to others for longer than a fetch of its data set",
+                at: now)
+        }
+        data.waits[machine.index] = waits
     }
 
     /// A node's strongest reason to keep a data set version, judged by its own table and catalog.

@@ -25,9 +25,15 @@ struct MachineWorkload {
     var random: SeededGenerator
     /// The array whose members fail at once on the first machine, and on any machine's first GPU.
     var sweep: TaskID?
+    /// The tasks that may fail, since a node without `rareFolder` saw no peer that could run them.
+    var strandedTasks: Set<TaskID> = []
     private var daemons: [Int: Daemon] = [:]
 
     static let folder = "/nfs"
+    /// A folder that only the last machine has.
+    static let rareFolder = "/nfs/scans"
+    /// How the runtime ends a container whose folder is missing; see `reported`.
+    static let missingFolder = ContainerEvent.declined("no such folder")
     static let memberCount = 40
 
     /// Seeds a separate generator, so that the run's other draws are unaffected.
@@ -57,9 +63,8 @@ extension World {
                 spec.array = array
                 arrayChecker.add(id, array)
             } else {
-                spec.volumes = [
-                    VolumeMount(source: MachineWorkload.folder, target: "/d", isReadOnly: true)
-                ]
+                let folder = number < 7 ? MachineWorkload.folder : MachineWorkload.rareFolder
+                spec.volumes = [VolumeMount(source: folder, target: "/d", isReadOnly: true)]
             }
             if number == 0 {
                 lab.sweep = id
@@ -117,6 +122,32 @@ extension World {
         if devices.isEmpty { lab[machine].members[id] = now }
         spec.command = ["exit", "1"]
         return .create(spec, devices: devices)
+    }
+
+    /// Whether a machine lacks the folder of a task's volume.
+    func lacksFolder(for spec: TaskSpec, on machine: Machine) -> Bool {
+        spec.volumes.first?.source == MachineWorkload.rareFolder && machine !== machines.last
+            && machine !== duplicateNode
+    }
+
+    /// The event that the daemon gets for one of the runtime's.
+    ///
+    /// A missing folder becomes the runner's failure. The checker accepts that as the task's
+    /// outcome only if the node may not have seen that the last machine could run the task.
+    func reported(_ event: ContainerEvent, of id: ContainerID, on machine: Machine)
+        -> ContainerEvent
+    {
+        guard event == MachineWorkload.missingFolder, let holder = machines.last?.key.id else {
+            return event
+        }
+        if machine.frozenUntil > now
+            || machine.node?.ask({ $0.expects(holder, toRun: id.task) }) == false
+        {
+            lab.strandedTasks.insert(id.task)
+        }
+        var failure = ContainerFailure(code: 125, message: "the volume does not exist")
+        failure.isVolumeMissing = true
+        return .failed(failure)
     }
 
     /// Records whether a node must back off from the array whose members keep failing on it,

@@ -31,7 +31,9 @@ extension World {
         // Report `killed` after `exitedBeforeStop`, as the runner does. In the other order,
         // `exitedBeforeStop` would clear the recorded cause of the kill.
         if let killedBecause { tell(machine, .container(step.id, .killed(because: killedBecause))) }
-        if let event = outcome.event { tell(machine, .container(step.id, event)) }
+        if let event = outcome.event {
+            tell(machine, .container(step.id, reported(event, of: step.id, on: machine)))
+        }
     }
 
     /// Passes a command of the core to the runtime.
@@ -50,6 +52,7 @@ extension World {
             machine.logs = machine.logs.filter { $0.task != id.task || $0.token > id.token }
         }
         if case .create(let spec, _) = command {
+            if lacksFolder(for: spec, on: machine) { refusal = MachineWorkload.missingFolder }
             if lacksMemory(for: spec, on: machine) { refusal = .declined("memory is in use") }
             if spec.onPartition == .rerun && !isGuarded(machine)
                 || spec.onPartition == .pause && !isPauserReady(on: machine)

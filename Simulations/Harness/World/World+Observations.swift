@@ -102,7 +102,8 @@ extension World {
         if !isChunk { historyChecker.ended(task, at: now) }
         checker.saw(
             status, wasCancelRequested: job.isCancelRequested,
-            lackedInputs: treeChecker.lackedInputs(task), by: machine.name, at: now)
+            lackedInputs: treeChecker.lackedInputs(task) || lab.strandedTasks.contains(task),
+            by: machine.name, at: now)
     }
 
     /// Checks that the first node to collect a task kept it as long as the history limits require.

@@ -374,6 +374,7 @@ package final class World {
         tell(machine, .pressure(pressure))
         tell(machine, .housekeeping)
         checkAdvertisedDisk(of: machine)
+        checkDataWaits(of: machine)
         if !isStudy { measureContainers(of: machine) }
         changeDevices(of: machine)
         changeMachine(machine)

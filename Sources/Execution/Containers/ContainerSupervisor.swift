@@ -85,7 +85,9 @@ package struct ContainerSupervisor: Sendable {
         case .noted, .killed, .used, .stopped, .exitedBeforeStop: allocations[id]?.learn(event)
         case .exited(let status): return exited(allocation, status, failure: nil, context, table)
         case .failed(let failure):
-            if let ending = allocation.passOn(after: failure, context, table, membership) {
+            if !mutation.isOn(.failsOnMissingVolume),
+                let ending = allocation.passOn(after: failure, context, table, membership)
+            {
                 return [markEnded(allocation), .container(id, .remove)] + ending
             }
             let status = ExitStatus(code: failure.code)

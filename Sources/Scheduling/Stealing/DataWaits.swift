@@ -37,6 +37,7 @@ package struct DataWaits: Sendable {
     private typealias Opening = (resources: Resources, time: Duration)
 
     private let policy: StealPolicy
+    private let mutation: NodeMutation?
     private var histories: [UInt32: History] = [:]
     /// Each task's or array's wait for the nodes that have its data.
     private var waits: [TaskID: Wait] = [:]
@@ -54,7 +55,9 @@ package struct DataWaits: Sendable {
     /// The most nodes that are remembered as having run tasks with one tree.
     private static let nodesMax = 32
 
-    init(policy: StealPolicy) { self.policy = policy }
+    init(policy: StealPolicy, mutation: NodeMutation?) {
+        (self.policy, self.mutation) = (policy, mutation)
+    }
 
     /// Whether fetching a tree takes longer than `StealPolicy.blindDataDelayMax`.
     func isLarge(_ tree: FileTree) -> Bool {
@@ -96,7 +99,8 @@ package struct DataWaits: Sendable {
             length > policy.blindDataDelayMax
         else { return }
         waits[task] = Wait(
-            tree: tree.digest, family: Self.family(of: tree, in: spec), end: now + length)
+            tree: tree.digest, family: Self.family(of: tree, in: spec),
+            end: now + (mutation.isOn(.outwaitsFetch) ? policy.dataDelayMax : length))
         nextReview = nextReview ?? now + Self.reviewInterval
     }
 
