@@ -36,12 +36,13 @@ final class TreeBuilder {
         isIgnored: Bool = false
     ) throws {
         let stamp = status.map { Stamp(path: entry.path, status: $0, isIgnored: isIgnored) }
+        guard !pack.isEmpty else { return try emit(entry, stamp, isReusable: isReusable) }
         try enqueue(.entry(entry, stamp: stamp, isReusable: isReusable))
     }
 
     /// Adds an already stored extent to the latest file.
     func add(_ extent: Extent) throws {
-        try enqueue(.extent(extent))
+        if pack.isEmpty { try emit(extent) } else { try enqueue(.extent(extent)) }
     }
 
     /// Stores the next piece of the most recently added file as a separate blob.
@@ -75,7 +76,7 @@ final class TreeBuilder {
 
     private func enqueue(_ record: Waiting) throws {
         waiting.append(record)
-        if pack.isEmpty || waiting.count >= Self.waitingCountMax { try seal() }
+        if waiting.count >= Self.waitingCountMax { try seal() }
     }
 
     private func seal() throws {
@@ -83,10 +84,7 @@ final class TreeBuilder {
         for record in waiting {
             switch record {
             case .entry(let entry, let next, let isReusable):
-                try manifest.append(.entry(entry))
-                guard let cache else { continue }
-                if let stamp { cache.append(stamp.value) }
-                stamp = next.map { ($0, isReusable) }
+                try emit(entry, next, isReusable: isReusable)
             case .extent(let extent):
                 try emit(extent)
             case .packed(let range):
@@ -99,6 +97,13 @@ final class TreeBuilder {
         }
         waiting.removeAll(keepingCapacity: true)
         pack.removeAll(keepingCapacity: true)
+    }
+
+    private func emit(_ entry: TreeEntry, _ next: Stamp?, isReusable: Bool) throws {
+        try manifest.append(.entry(entry))
+        guard let cache else { return }
+        if let stamp { cache.append(stamp.value) }
+        stamp = next.map { ($0, isReusable) }
     }
 
     private func emit(_ extent: Extent) throws {

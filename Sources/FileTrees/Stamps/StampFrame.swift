@@ -52,6 +52,7 @@ struct StampFrame {
         var reader = ByteReader(content)
         var extents = ExtentDecoder()
         var stamps: [Stamp] = []
+        stamps.reserveCapacity(min(content.count / 48, 2_048))
         while reader.remaining > 0 {
             let path = try TreePath(from: &reader)
             let status = FileStatus(

@@ -45,9 +45,10 @@ package struct ImageDigest: Hashable, Comparable, Sendable, LosslessStringConver
     /// Sixty-four lower-case hexadecimal digits.
     package var hex: String {
         String(unsafeUninitializedCapacity: 2 * bytes.count) { text in
-            for index in text.indices.prefix(2 * bytes.count) {
-                let digit = index.isMultiple(of: 2) ? bytes[index / 2] >> 4 : bytes[index / 2] & 15
-                text[index] = digit + (digit < 10 ? UInt8(ascii: "0") : UInt8(ascii: "a") - 10)
+            let digits = ("0123456789abcdef" as StaticString).utf8Start
+            for (index, byte) in bytes.enumerated() {
+                text[2 * index] = digits[Int(byte >> 4)]
+                text[2 * index + 1] = digits[Int(byte & 15)]
             }
             return 2 * bytes.count
         }
@@ -58,6 +59,11 @@ package struct ImageDigest: Hashable, Comparable, Sendable, LosslessStringConver
 
     /// The first twelve digits, for people.
     package var short: String { String(hex.prefix(12)) }
+
+    /// Hashes all bytes in one call, which is much faster than an array's hashing of each.
+    package func hash(into hasher: inout Hasher) {
+        bytes.withUnsafeBytes { hasher.combine(bytes: $0) }
+    }
 
     /// Orders by bytes.
     package static func < (left: ImageDigest, right: ImageDigest) -> Bool {

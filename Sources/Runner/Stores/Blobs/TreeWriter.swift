@@ -127,14 +127,14 @@ package final class TreeWriter: BlobSink, @unchecked Sendable {
     ///   is not recorded then.
     package func commit(_ tree: FileTree) throws(BlobError) {
         try store.load()
-        let (keys, diskBytes, hasStagedBlobs) = try survey(tree)
-        if hasStagedBlobs || !store.catalog.renew(tree.digest) {
+        let (keys, diskBytes, staged) = try survey(tree)
+        if !staged.isEmpty || !store.catalog.renew(tree.digest) {
             if isBudgeted {
                 try noteRefusal { () throws(BlobError) in
                     try store.space.checkFits(treeDiskBytes: diskBytes)
                 }
             }
-            try record(tree.digest, diskBytes: diskBytes)
+            try record(tree.digest, staged: staged, diskBytes: diskBytes)
         }
         let handedOver = lock.withLock { () -> Set<BlobKey> in
             // The sweeper now unpins these blobs; forget them, so a second commit pins them anew.
@@ -147,18 +147,22 @@ package final class TreeWriter: BlobSink, @unchecked Sendable {
     /// Pins a tree's blobs, and checks that they are all here and that the manifest is valid.
     private func survey(
         _ tree: FileTree
-    ) throws(BlobError) -> (keys: Set<BlobKey>, diskBytes: UInt64, hasStagedBlobs: Bool) {
+    ) throws(BlobError) -> (keys: Set<BlobKey>, diskBytes: UInt64, staged: [BlobDigest]) {
         var keys: Set<BlobKey> = []
         var diskBytes: UInt64 = 0
-        var hasStagedBlobs = false
+        var staged: [BlobDigest] = []
+        var previous: BlobDigest?
         do throws(BlobError) {
             try source.forEachBlob(of: tree.digest) { digest in
+                // Neighbouring pages mostly name the same pack.
+                guard digest != previous else { return }
+                previous = digest
                 pin(digest)
                 guard isUsable(digest), let place = store.trees.locate(digest) else {
                     throw BlobError(.notFound, "blob \(digest) is not on this node")
                 }
                 if keys.insert(BlobKey(digest)).inserted { diskBytes += place.diskBytes }
-                hasStagedBlobs = hasStagedBlobs || place.isStaged
+                if place.isStaged { staged.append(digest) }
             }
             let manifest = try manifest(tree.digest)
             try TreeWriter.check(manifest.tree, isAsDescribed: tree)
@@ -169,7 +173,7 @@ package final class TreeWriter: BlobSink, @unchecked Sendable {
             throw BlobError(
                 .incomplete, "tree \(tree.digest) is incomplete: \(error); send the files again")
         }
-        return (keys, diskBytes, hasStagedBlobs)
+        return (keys, diskBytes, staged)
     }
 
     private static func check(_ actual: FileTree, isAsDescribed tree: FileTree) throws(BlobError) {
@@ -181,11 +185,14 @@ package final class TreeWriter: BlobSink, @unchecked Sendable {
     }
 
     /// Fsyncs the blobs, their folder, then the record, so that a recorded tree survives a crash.
-    private func record(_ tree: BlobDigest, diskBytes: UInt64) throws(BlobError) {
+    private func record(_ tree: BlobDigest, staged: [BlobDigest], diskBytes: UInt64)
+        throws(BlobError)
+    {
         do throws(BlobError) {
             try store.prepareForWriting()
-            try source.forEachBlob(of: tree) {
-                try store.trees.makeDurable($0)
+            for digest in staged {
+                try store.trees.makeDurable(digest)
+                source.didRead()
             }
             try store.trees.durable.sync()
             try store.catalog.record(tree, diskBytes: diskBytes)
