@@ -60,6 +60,20 @@ package struct ContentService: Sendable {
         trees.setDataSets(data.kept(at: wall), at: now)
     }
 
+    /// Carries out a command of the tree service; a data set's copy avoids draining nodes.
+    package mutating func handle(
+        _ command: TreeService.Command, _ membership: Membership, at now: Instant
+    ) -> [Action] {
+        guard case .copy(let tree, let owner, let copies, nil) = command,
+            trees.index[tree]?.isDataSet == true
+        else { return trees.handle(command, at: now) }
+        // Repair overlaps with the client's request during a long copy, so both ask the same peer.
+        let peer = Rendezvous.ranked(features.peers, for: membership.id).first {
+            membership.member($0)?.metadata.drain == nil
+        }
+        return trees.handle(.copy(tree, for: owner, copies: copies, preferring: peer), at: now)
+    }
+
     /// The nodes that probably store a tree, with this node first; no peer is queried.
     package func likelyHolders(of tree: BlobDigest, from node: NodeID) -> [NodeID] {
         var holders = trees.stored[tree] == nil ? [] : [node, trees.repair.partner(of: tree)]

@@ -142,6 +142,9 @@ package final class ContainerRunner: @unchecked Sendable {
     /// Usage of the cache of unpacked trees.
     package var unpackedUsage: UnpackedUsage { unpacked.usage }
 
+    /// The disk space of the unpacked trees that no task uses; never blocks.
+    package var idleTreeBytes: UInt64 { unpacked.idleSizeBytes }
+
     /// The countable resources of this node, and their devices.
     package var inventory: DeviceInventory { devices.inventory }
 

@@ -198,6 +198,40 @@ import Testing
             })
     }
 
+    @Test func `the room for a set counts caches, and a removed set once it may be evicted`()
+        throws
+    {
+        let cluster = try FileCluster(1)
+        func room() throws -> UInt64? {
+            let now = cluster.now
+            return try cluster.node(0) { $0.content.trees.use(at: now).dataRoomBytes }
+        }
+        cluster.giveDisk(8_000, free: 2_000, to: 0)
+        cluster.sizes[one.digest] = 1_500
+        cluster.put(one, as: "set")
+        #expect(try room() == 400)
+        cluster.change("set", .remove(version: nil))
+        #expect(try room() == 400)
+        cluster.pass(15)
+        #expect(try room() == 1_900)
+        var disk = try #require(try cluster.node(0) { $0.content.trees.stored.room.disk })
+        for (cacheBytes, roomBytes) in [(1_500, 3_400), (5_000, 4_000)] as [(UInt64, UInt64)] {
+            disk.cacheBytes = cacheBytes
+            cluster.tell(0, .blobs(.disk(disk)))
+            #expect(try room() == roomBytes)
+        }
+    }
+
+    @Test(arguments: [1, 2])
+    func `the second copy avoids a drained node`(drained: Int) throws {
+        let cluster = try FileCluster(3)
+        _ = cluster.drainReply(drained, .start())
+        cluster.pass(5)
+        cluster.put(one, as: "set")
+        cluster.pass(graceSeconds)
+        #expect(cluster.holders(of: one) == [0, 3 - drained])
+    }
+
     @Test func `an older member prevents a put, and cannot join a cluster that has sets`() throws {
         let mixed = try FileCluster(1)
         try mixed.add(.release5)

@@ -230,7 +230,7 @@ import Testing
         }
         var own = StoreUse(
             usedBytes: 500, unfetchedBytes: 300, budgetBytes: 1_000, freeBytes: 3_500)
-        own.dataRoomBytes = 1_800
+        own.dataRoomBytes = 2_000
         #expect(try uses.count == 2 && uses[cluster.node(0) { $0.id }] == own)
     }
 }

@@ -52,7 +52,7 @@ extension Node {
     }
 
     mutating func trees(_ command: TreeService.Command) {
-        perform(content.trees.handle(command, at: now))
+        perform(content.handle(command, membership, at: now))
     }
 
     mutating func blobs(_ event: BlobEvent) {
@@ -80,11 +80,12 @@ extension Node {
                 message, from: peer, isLeaving: lifecycle.isDeparting, at: now)
         case .snapshotQuery, .lendQuery, .snapshotAnswer:
             actions = content.snapshots.received(message, from: peer, table, &queryCounter, at: now)
-        case .storeQuery, .storeAnswer:
-            var own = content.trees.stored.room.use
+        case .storeAnswer(let id, let use): actions = content.survey.answered(id, by: peer, use)
+        case .storeQuery(let id):
+            var own = content.trees.use(at: now)
             let level = membership.member(peer)?.metadata.features ?? .initial
             if min(level, configuration.features) < .release6 { own.dataRoomBytes = nil }
-            actions = content.survey.received(message, from: peer, own: own)
+            actions = [StoreSurvey.answer(id, to: peer, own)]
         case .forgotten(let node, let incarnation):
             actions = content.features.learnForgotten(node, incarnation: incarnation)
         case .checkpointQuery, .checkpointAnswer, .partQuery, .partAnswer:

@@ -60,9 +60,9 @@ extension Node {
             table(.markResults(marking, wall: wallTime))
             emit(.reply(id, .accepted))
         case .stores:
-            let (peers, own) = (content.features.peers(with: .release5), content.trees.stored.room)
-            perform(
-                content.survey.ask(peers, own: [self.id: own.use], for: id, &queryCounter, at: now))
+            let peers = content.features.peers(with: .release5)
+            let own = [self.id: content.trees.use(at: now)]
+            perform(content.survey.ask(peers, own: own, for: id, &queryCounter, at: now))
         case .snapshot(let task, let path):
             perform(
                 try content.snapshots.take(

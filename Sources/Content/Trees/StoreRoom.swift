@@ -15,6 +15,8 @@ package struct DiskRoom: Hashable, Sendable {
     package var isBudgetStrict: Bool
     /// Whether the disk has too few free inodes for a task.
     package var lacksInodes = false
+    /// The space of unpacked trees that no task uses, which are removed when blobs need it.
+    package var cacheBytes: UInt64 = 0
 
     /// Describes a disk.
     package init(
@@ -68,13 +70,14 @@ package struct StoreRoom: Sendable {
     /// The bytes that do not count against the budget.
     var exemptBytes: UInt64 { disk?.isBudgetStrict == true ? 0 : lastingBytes }
 
-    /// The size of the largest new data set that would fit after evicting other trees.
-    var dataRoomBytes: UInt64 {
-        // Without `--files-max`, an upload that is not yet a data set may fill twice the budget.
-        let ofBudget =
-            disk?.isBudgetStrict == true
-            ? share(100).less(lastingBytes) : 2 * min(share(100), .max / 2).less(budgetedBytes / 2)
-        return min(ofBudget, disk.map(roomAfterEvictions) ?? .max)
+    /// The size of the largest new data set that would fit after evicting other trees, except for
+    /// `protectedBytes` of them.
+    func dataRoomBytes(protectedBytes: UInt64 = 0) -> UInt64 {
+        guard let disk else { return 2 * min(share(100), .max / 2) }
+        // A set that takes more than half of the disk could never be unpacked there.
+        let limit = disk.isBudgetStrict ? share(100).less(lastingBytes) : disk.totalBytes / 2
+        let protected = min(protectedBytes, usedBytes - lastingBytes)
+        return min(limit, roomAfterEvictions(on: disk).less(protected))
     }
 
     /// Whether the store takes more than its budget.
@@ -160,7 +163,7 @@ package struct StoreRoom: Sendable {
     private var lastingBytes: UInt64 { unfetchedBytes + min(dataSum, usedBytes - unfetchedBytes) }
 
     private func roomAfterEvictions(on disk: DiskRoom) -> UInt64 {
-        (disk.freeBytes + usedBytes - lastingBytes)
+        (disk.freeBytes + disk.cacheBytes + usedBytes - lastingBytes)
             .less(disk.floorBytes + working(disk, unfetchedBytes))
     }
 

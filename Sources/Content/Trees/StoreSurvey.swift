@@ -39,19 +39,16 @@ package struct StoreSurvey: Sendable {
             }
     }
 
-    /// Answers a peer's store usage query, or records a peer's answer; ignores other messages.
-    package mutating func received(_ message: BlobMessage, from peer: NodeID, own: StoreUse)
-        -> [Action]
-    {
-        switch message {
-        case .storeQuery(let id):
-            let answer = BlobMessage.storeAnswer(id, own)
-            return [.send(.blobs(answer.encoded[...]), to: peer, via: .datagram)]
-        case .storeAnswer(let id, let use) where id == round?.id:
-            if round?.unanswered.remove(peer) != nil { round?.uses[peer] = use }
-            return round?.unanswered.isEmpty == true ? finish(id) : []
-        default: return []
-        }
+    /// Answers a peer's store usage query.
+    package static func answer(_ id: UInt64, to peer: NodeID, _ own: StoreUse) -> Action {
+        .send(.blobs(BlobMessage.storeAnswer(id, own).encoded[...]), to: peer, via: .datagram)
+    }
+
+    /// Records a peer's answer, unless its poll has ended.
+    package mutating func answered(_ id: UInt64, by peer: NodeID, _ use: StoreUse) -> [Action] {
+        guard id == round?.id else { return [] }
+        if round?.unanswered.remove(peer) != nil { round?.uses[peer] = use }
+        return round?.unanswered.isEmpty == true ? finish(id) : []
     }
 
     /// Ends a survey of peers' store usage, if still open, and answers the waiting clients.
@@ -62,13 +59,15 @@ package struct StoreSurvey: Sendable {
     }
 }
 
-extension StoreRoom {
-    /// The usage reported to peers and clients.
-    package var use: StoreUse {
+extension TreeService {
+    /// The store's usage, as reported to peers and clients.
+    package func use(at now: Instant) -> StoreUse {
+        let room = stored.room
         var use = StoreUse(
-            usedBytes: usedBytes, unfetchedBytes: unfetchedBytes, budgetBytes: budgetBytes ?? 0,
-            freeBytes: disk?.freeBytes ?? 0)
-        use.dataRoomBytes = dataRoomBytes
+            usedBytes: room.usedBytes, unfetchedBytes: room.unfetchedBytes,
+            budgetBytes: room.budgetBytes ?? 0, freeBytes: room.disk?.freeBytes ?? 0)
+        use.dataRoomBytes = room.dataRoomBytes(
+            protectedBytes: stored.protectedBytes(index, at: now))
         return use
     }
 }

@@ -92,6 +92,19 @@ package struct TreeRetention: Sendable {
         return (found, passing)
     }
 
+    /// The summed sizes of the trees that cannot be evicted yet, other than data sets and results.
+    func protectedBytes(_ index: TreeIndex, at now: Instant) -> UInt64 {
+        var bytes: UInt64 = 0
+        for (tree, entry) in trees {
+            let use = index[tree]
+            let isNew = use?.isFetched != true && now - entry.promised < timing.evictionGrace
+            if use?.isLasting != true, use?.isPinned == true || isNew {
+                bytes &+= entry.stored.diskBytes
+            }
+        }
+        return bytes
+    }
+
     /// Whether the store must free space, or unfetched results exceed the space that schedules may
     /// use.
     var isUnderPressure: Bool {

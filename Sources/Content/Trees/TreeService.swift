@@ -88,7 +88,7 @@ package struct TreeService: Sendable {
     // MARK: The rest of the node
 
     /// Carries out a command.
-    package mutating func handle(_ command: Command, at now: Instant) -> [Action] {
+    mutating func handle(_ command: Command, at now: Instant) -> [Action] {
         switch command {
         case .need(let tree):
             guard stored[tree] == nil else { return [.treeArrived(tree)] }
@@ -152,7 +152,7 @@ package struct TreeService: Sendable {
     package func lacksRoom(forData tree: FileTree) -> Bool {
         index[tree.digest]?.isDataSet == true && !expects(tree.digest)
             && tree.sizeBytes.less(data.sharedBytes(of: tree.digest, in: stored))
-                > stored.room.dataRoomBytes
+                > stored.room.dataRoomBytes()
     }
 
     /// Whether a tree is here, or on its way.

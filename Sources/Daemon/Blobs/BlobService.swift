@@ -138,6 +138,7 @@ final class BlobService: Sendable {
             leastBytes: disk.leastBytes, significantBytes: disk.significantBytes,
             isBudgetStrict: disk.isBudgetStrict)
         room.lacksInodes = disk.lacksInodes
+        room.cacheBytes = runner?.idleTreeBytes ?? 0
         return .blobs(.disk(room))
     }
 

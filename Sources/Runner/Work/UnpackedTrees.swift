@@ -2,6 +2,7 @@ import FileTrees
 import Foundation
 import Glibc
 import Model
+import Synchronization
 
 /// Caches the trees that tasks have mounted, so that each is unpacked once.
 ///
@@ -36,6 +37,7 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
 
     /// The submitters' `~/.cache` folders; unused ones are removed before trees to free space.
     let homeCaches: HomeCaches
+    private let idleBytes = Atomic<UInt64>(0)
     private let dataDirectory: String
     private let directory: String
     private let trash: String
@@ -173,6 +175,9 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
     /// A name for a new folder on the trees' file system, which the caller removes.
     var scratchPath: String { "\(trash)/\(UInt64.random(in: 0 ... .max))" }
 
+    /// The space of the trees that no task used at the last `tidy`; never blocks.
+    var idleSizeBytes: UInt64 { idleBytes.load(ordering: .relaxed) }
+
     var usage: UnpackedUsage {
         condition.withLock {
             var usage = counts
@@ -256,6 +261,18 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
         }
         deleting.withLock {
             while evictOne(usedBefore: Date(timeIntervalSinceNow: -Self.idleTimeMax)) {}
+        }
+        measureIdleTrees()
+    }
+
+    /// Updates `idleBytes`; that reads a file for each task, so a roomy disk skips it.
+    private func measureIdleTrees() {
+        let matters = usage.sizeBytes > (DiskSpace(of: dataDirectory)?.sizeBytes ?? .max) / 32
+        let used = matters ? WorkFolders.treesInUse(in: dataDirectory) : []
+        condition.withLock {
+            let needed = Set(used.flatMap { stack(of: $0) ?? [] })
+            let idle = trees.filter { matters && !needed.contains($0.key) }
+            idleBytes.store(idle.values.reduce(0) { $0 + $1.record.sizeBytes }, ordering: .relaxed)
         }
     }
 

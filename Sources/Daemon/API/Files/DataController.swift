@@ -43,11 +43,19 @@ struct DataController: Sendable {
         }
         let (own, names) = try await driver.read { ($0.id, $0.memberNames) }
         let room = DataRoom(stores, own: own, names: names)
-        (plan.copies, plan.notices) = try room.check(
-            sizeBytes: sizeBytes, newBytes: min(body.newBytes ?? sizeBytes, sizeBytes),
-            formerBytes: current?.tree.sizeBytes ?? 0)
         let store = driver.blobs.store
+        // The client does not know of the blobs of a file whose upload it has not finished.
+        let keptBytes = min(try await store.perform { store.keptBytes(ofUpload: name) }, sizeBytes)
+        (plan.copies, plan.notices) = try room.check(
+            sizeBytes: sizeBytes, newBytes: min(body.newBytes ?? .max, sizeBytes - keptBytes),
+            formerBytes: current?.tree.sizeBytes ?? 0)
+        if keptBytes > 0 {
+            plan.notices.append(
+                "resuming an interrupted put; what the node has of it may be read again, but is not sent"
+            )
+        }
         try await store.perform { store.uploads.begin(name) }
+        store.space.expectData(sizeBytes)
         return try .json(plan)
     }
 

@@ -26,7 +26,8 @@ struct DataRoom {
         copies: Int, notices: [String]
     ) {
         let remedy =
-            "free some space, remove a set with 'client data rm', or add a node with a larger disk"
+            "free some space, or remove a set with 'client data rm' (one that was just stored keeps "
+            + "its room for five minutes); a new set may take half of a disk"
         guard newBytes <= own.roomBytes else {
             let larger = others.prefix(2).filter { $0.roomBytes >= sizeBytes }.map(\.name)
             throw Refusal(
@@ -35,7 +36,7 @@ struct DataRoom {
                     + "has room for \(Self.text(own.roomBytes)); "
                     + (larger.count == 2
                         ? "\(larger[0]) and \(larger[1]) have enough, so connect to one of them with --node ssh://HOST"
-                        : remedy))
+                        : "\(remedy); or send it through a larger node, with --node ssh://HOST"))
         }
         // Assume that the node for the second copy has the previous version, and none of this
         // upload.
@@ -44,7 +45,7 @@ struct DataRoom {
             throw Refusal(
                 .conflict,
                 "a second copy needs \(Self.text(secondBytes)), and no other node has room for more "
-                    + "than \(Self.text(best.roomBytes)) (\(best.name)); \(remedy)")
+                    + "than \(Self.text(best.roomBytes)) (\(best.name)); \(remedy); or add a node")
         }
         var notices =
             others.isEmpty ? ["no other node is reachable, so the set gets only one copy"] : []
@@ -57,6 +58,7 @@ struct DataRoom {
     }
 
     private static func text(_ bytes: UInt64) -> String {
-        bytes >= 10 << 30 ? "\(bytes >> 30) GiB" : "\(bytes >> 20) MiB"
+        if bytes < 10 << 20 { return "\((bytes + 1_023) >> 10) KiB" }
+        return bytes >= 10 << 30 ? "\(bytes >> 30) GiB" : "\(bytes >> 20) MiB"
     }
 }

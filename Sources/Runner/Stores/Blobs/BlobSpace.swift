@@ -39,6 +39,8 @@ package final class BlobSpace: @unchecked Sendable {
     private var uploads: (first: Int64, last: Int64) = (0, 0)
     /// The bytes that do not count against the budget; guarded by `lock`.
     private var exemptBytes: UInt64 = 0
+    /// How much the uploads of data sets may take beyond the budget; guarded by `lock`.
+    private var dataBytes: UInt64 = 0
     /// The cache of unpacked trees, which is shrunk to make room before a blob is refused; guarded
     /// by `lock`.
     private weak var unpacked: (any DiskCache)?
@@ -70,6 +72,11 @@ package final class BlobSpace: @unchecked Sendable {
     /// Exempts the size of unfetched results from the budget.
     func exempt(_ bytes: UInt64) { lock.withLock { exemptBytes = bytes } }
 
+    /// Exempts the upload of a data set, for which the node has found room, from a default budget.
+    package func expectData(_ bytes: UInt64) {
+        lock.withLock { if !isBudgetStrict { dataBytes = max(dataBytes, bytes) } }
+    }
+
     /// How full the disk is; `nil` where the file system states no size.
     var disk: BlobDisk? {
         guard let space = DiskSpace(of: directory), space.totalSizeBytes > 0 else { return nil }
@@ -95,6 +102,8 @@ package final class BlobSpace: @unchecked Sendable {
     func admit(_ diskBytes: UInt64) throws(BlobError) {
         guard shortage(for: diskBytes) != nil else { return }
         relieve()
+        // The room for a data set includes trees that the core evicts only once the disk fills.
+        if lock.withLock({ dataBytes > 0 }) { awaitRoom(for: diskBytes) }
         guard let error = shortage(for: diskBytes) else { return }
         sweeper.sweep(before: .max, findsOrphans: true)
         throw error
@@ -155,6 +164,7 @@ package final class BlobSpace: @unchecked Sendable {
 
     /// Removes old blobs of interrupted transfers, and newer ones too if space is short (blocking).
     func sweep(keepsLonger: Bool = false) {
+        if !keepsLonger { lock.withLock { dataBytes = 0 } }
         guard diskShortage(for: 0) == nil, heldBytes <= overdraftBytes else { return relieve() }
         let time =
             clock() - (keepsLonger ? limits.longLeftoverTime : limits.leftoverTime).nanoseconds
@@ -163,7 +173,8 @@ package final class BlobSpace: @unchecked Sendable {
 
     private var heldBytes: UInt64 {
         let (durableBytes, stagedBytes) = blobs.usage
-        return durableBytes - min(durableBytes, lock.withLock { exemptBytes }) + stagedBytes
+        let (exempt, data) = lock.withLock { (exemptBytes, dataBytes) }
+        return durableBytes - min(durableBytes, exempt) + (stagedBytes - min(stagedBytes, data))
     }
 
     private var overdraftBytes: UInt64 {

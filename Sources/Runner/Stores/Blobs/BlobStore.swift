@@ -120,6 +120,11 @@ package final class BlobStore: @unchecked Sendable {
 
     // MARK: Uploads
 
+    /// At most how much an interrupted upload of the data set `name` has left; blocks the thread.
+    package func keptBytes(ofUpload name: String) -> UInt64 {
+        uploads.has(name) && (try? load()) != nil ? trees.usage.stagedBytes : 0
+    }
+
     /// Returns the missing digests, and protects the present blobs from removal for a while.
     package func missing(_ digests: [BlobDigest]) async -> [BlobDigest] {
         await transfers.run { [self] in
@@ -165,7 +170,7 @@ package final class BlobStore: @unchecked Sendable {
         try await commits.run { Result { () throws(BlobError) in try writer.commit(tree) } }.get()
     }
 
-    /// Creates a writer for a new tree; it calls `didWork` for each manifest page that it checks.
+    /// Creates a writer for a new tree; it calls `didWork` for each page checked or blob synced.
     package func writer(
         for purpose: TreeWriter.Purpose, didWork: @escaping @Sendable () -> Void = {}
     ) -> TreeWriter {

@@ -20,6 +20,9 @@ package struct LongUploads: Sendable {
         try? Files.write([], to: "\(directory)/\(name)")
     }
 
+    /// Whether an upload of this name has begun, and not ended.
+    func has(_ name: String) -> Bool { Files.exists("\(directory)/\(name)") }
+
     /// Notes that an upload's tree is stored.
     package func end(_ name: String) { unlink("\(directory)/\(name)") }
 
