@@ -26,12 +26,15 @@ extension SpecView {
         }
         let inner = spec.volumes.map(\.target) + spec.options.tmpfs.map(\.target)
         var others = spec.software?.folders.map(\.path) ?? []
-        for path in spec.data.map(\.path) {
+        for (name, path) in spec.data.map({ ($0.name, $0.path) }) {
             if let other = inner.first(where: { $0.lies(in: path) })
                 ?? others.first(where: { $0.lies(in: path) || path.lies(in: $0) })
             {
+                let set = spec.data.first { $0.path == other && $0.name != name }
+                let what = set.map { "data set \($0.name)" } ?? "mount"
                 throw InvalidInput(
-                    field: "data", "\(path) overlaps the mount at \(other); choose another path")
+                    field: "data",
+                    "\(name) at \(path) overlaps the \(what) at \(other); choose another path")
             }
             others.append(path)
         }

@@ -22,6 +22,8 @@ package struct OutputRemark: Hashable, Sendable {
         case homeSettings = "home_settings"
         /// The task created, changed or deleted files in a data set.
         case dataChanges = "data_changes"
+        /// The task opened large files of a data set for writing, which copied them, but only read.
+        case dataCopies = "data_copies"
 
         /// The cause's stored one-letter code.
         var letter: Character {
@@ -36,6 +38,7 @@ package struct OutputRemark: Hashable, Sendable {
             case .homeFiles: "h"
             case .homeSettings: "c"
             case .dataChanges: "t"
+            case .dataCopies: "o"
             }
         }
     }
@@ -70,6 +73,9 @@ package struct OutputRemark: Hashable, Sendable {
         case .dataChanges:
             "changes to a data set were discarded\(paths); write results elsewhere, or store a new "
                 + "version with 'client data put'"
+        case .dataCopies:
+            "large files of a data set were copied, since the task opened them for writing\(paths); "
+                + "to save the time and the room, open them read-only"
         case .noResult: "no new or changed file matches --download\(paths)"
         case .deletedInputs:
             "files that were sent were deleted\(paths); copying the results home removes them "

@@ -143,7 +143,8 @@ struct PlacementReport {
         MissingImage.wait(of: record, failures: [:])
             ?? missingInputs.map {
                 WaitReason(
-                    .fetch, $0, remedy: "start a node that has them, or submit the task again")
+                    .fetch, $0,
+                    remedy: "start a node that has them, or cancel and submit the task again")
             }
     }
 

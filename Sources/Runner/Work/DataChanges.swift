@@ -6,6 +6,8 @@ import Model
 enum DataChanges {
     /// The most entries that are examined in the upper overlay layer of a data set.
     private static let searchedCountMax = 10_000
+    /// The smallest file whose needless copy is worth a remark.
+    private static let copiedSizeBytesMin = 64 << 20
     private static let lowerFile = "data-layers"
 
     /// Records that the upper layer `layer` belongs to a data set with these lower layers.
@@ -16,9 +18,9 @@ enum DataChanges {
     /// Whether a container's upper layer is that of a data set.
     static func isDataSet(_ layer: String) -> Bool { Files.exists("\(layer)/\(lowerFile)") }
 
-    /// The files that an ended container created, changed or deleted in data sets' layers (blocking).
-    static func files(in layers: [String]) -> PathTally {
-        var files = PathTally()
+    /// Names the files that an ended container changed or copied in data sets' layers (blocking).
+    static func remarks(in layers: [String]) -> [OutputRemark] {
+        var (files, copies) = (PathTally(), PathTally())
         for layer in layers {
             let lower = (Files.text("\(layer)/\(lowerFile)") ?? "").split(separator: "\0")
             let place = Files.text("\(layer)/place") ?? ""
@@ -34,11 +36,15 @@ enum DataChanges {
                         pending.append(path)
                     } else if !lower.contains(where: { isCopy(status, of: "\($0)\(path)") }) {
                         files.add(Array("\(place)\(path)".utf8))
+                    } else if status.st_size >= copiedSizeBytesMin {
+                        copies.add(Array("\(place)\(path)".utf8))
                     }
                 }
             }
         }
-        return files
+        return [(OutputRemark.Cause.dataChanges, files), (.dataCopies, copies)].compactMap {
+            cause, paths in paths.text.map { OutputRemark(cause, detail: $0) }
+        }
     }
 
     /// A warning if a data set is mounted over files that parent tasks put in the folder `top`.

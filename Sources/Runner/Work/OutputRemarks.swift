@@ -41,9 +41,7 @@ struct OutputRemarks {
         if let files = strayFiles(isHere: isHere).text {
             remarks.append(OutputRemark(.strayFiles, detail: files))
         }
-        if let files = DataChanges.files(in: layers.filter(DataChanges.isDataSet)).text {
-            remarks.append(OutputRemark(.dataChanges, detail: files))
-        }
+        remarks += DataChanges.remarks(in: layers.filter(DataChanges.isDataSet))
         let home = homeFiles()
         if let files = home.plain.text { remarks.append(OutputRemark(.homeFiles, detail: files)) }
         if let files = home.settings.text {

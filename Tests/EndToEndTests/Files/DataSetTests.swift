@@ -18,6 +18,21 @@ struct DataSetTests {
         }
     }
 
+    @Test(.slow) func `jobs get sets, and slow ways to use data are pointed out`() async throws {
+        let checks = ["gives_a_job_its_sets", "names_a_needless_copy", "advises_a_set_once"]
+        try await TestCluster.run(of: 1) { try await $0.play(checks, of: ["Home", "Data"]) }
+    }
+
+    @Test(.slow, .needsRoot) func `caches and removed sets make way for a set`() async throws {
+        let mount = MountPoint()
+        defer { mount.remove() }
+        try await TestCluster.run(
+            of: 1, options: TestCluster.shortLease,
+            preparing: { try mount.make(at: $0.nodes[0].dataDirectory, megabytes: 600) },
+            afterwards: { mount.remove() }
+        ) { try await $0.play(["uses_a_small_disk"], of: ["Home", "Data"]) }
+    }
+
     @Test(.needsRoot) func `tasks go to the one node that has the folder of a volume`() async throws
     {
         let mountsScans = """

@@ -213,7 +213,7 @@ struct WaitCommand: AsyncParsableCommand {
         for (task, spec) in tasks.map({ ($0.id, $0.spec) }) {
             let end = try await ends.end(of: task)
             Output.line(tasks.count > 1 ? "\(task) \(end.state)" : end.state.name)
-            await Steps.showKeptDeletions(for: end, sentAs: spec, connection)
+            await Steps.showLostChanges(for: end, sentAs: spec, connection)
             let advice = await RetryAdvice(for: end, connection)
             let own = TaskEnd.code(
                 ofAwaited: end, name: tasks.count > 1 ? task : nil, advice: advice)

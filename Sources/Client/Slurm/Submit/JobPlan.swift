@@ -69,6 +69,7 @@ struct JobPlan {
         request.advice = environment.notice
         resources.reserve(in: &spec)
         request.files.here = !origin.folder.isShared
+        if request.files.here { spec.data = DataPaths.ofJob(in: origin.folder.path).nonEmpty }
         spec.volumes = origin.folder.shared.map { "\($0):\($0)" }.nonEmpty
         spec.workdir = origin.folder.isShared ? origin.folder.path : nil
         spec.constraints = placement.labels.nonEmpty

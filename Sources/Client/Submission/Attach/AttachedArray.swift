@@ -82,7 +82,7 @@ final class AttachedArray {
             ended.array?.failedOn = try? await connection.task(array.id).array?.failedOn
         }
         ended.spec = ended.spec ?? submission.request.spec
-        await Steps.showKeptDeletions(for: ended, sentAs: submission.request.spec, connection)
+        await Steps.showLostChanges(for: ended, sentAs: submission.request.spec, connection)
         let advice = await RetryAdvice(for: ended, connection)
         let code = TaskEnd.code(of: ended, lacksOutput: output.printer.hasGap, advice: advice)
         if await submission.leftBehind?.show(

@@ -60,7 +60,7 @@ struct AttachedRun {
         if let loss = typing?.loss { throw ClientFailure(loss, code: 125) }
         Output.notice(ending.gap)
         guard let ended = ending.task else { return }
-        await Steps.showKeptDeletions(for: ended, sentAs: submission.request.spec, connection)
+        await Steps.showLostChanges(for: ended, sentAs: submission.request.spec, connection)
         let advice = await RetryAdvice(for: ended, connection)
         let code = TaskEnd.code(of: ended, lacksOutput: ending.lacksOutput, advice: advice)
         Output.notice(submission.explanation(for: ended))

@@ -6,7 +6,7 @@ import Model
 
 /// Copies a data set, or a part of it, to this machine, as `client data get` does.
 package struct DataDownload {
-    /// Whether local files with other content are replaced.
+    /// Whether local files are replaced even if the user has made or changed them.
     package var force = false
     private let name: String
     private let version: String?
@@ -49,6 +49,9 @@ package struct DataDownload {
                 var (keptCount, backups) = (0, String?.none)
                 (options.subpath, options.force) = (path, force)
                 options.conflictSuffix = ".\(view.version)"
+                // Update what an earlier `get` wrote, but back it up: its version may have expired.
+                options.origins = UploadCacheFolder()?.dataOrigins ?? FileOrigins()
+                (options.author, options.keepsAllReplaced) = (view.name, true)
                 options.progress = { bar.update(doneBytes: $0.sizeBytes) }
                 options.isCanceled = { reader.interruption.signal != nil }
                 options.conflict = {
@@ -98,8 +101,11 @@ package struct DataDownload {
     }
 
     private static func text(about conflict: MergeConflict, count: Int) -> String {
-        "kept your \(Shell.quoted(conflict.path)), and saved the set's as \(Shell.quoted(conflict.savedAs))"
+        let remedy =
+            conflict.reason == .changedLocally ? "add --force" : "move yours away, and get it again"
+        return
+            "kept your \(Shell.quoted(conflict.path)), and saved the set's as \(Shell.quoted(conflict.savedAs))"
             + (count > 1 ? "; likewise \(count - 1) more" : "")
-            + "; to replace such files, add --force"
+            + "; to replace such files, \(remedy)"
     }
 }

@@ -51,6 +51,11 @@ package struct DataUpload: Sendable {
         Output.notice(
             "stored \(UsageText.size(version.tree)) on \(version.nodes.listed(of: version.nodes.count)); "
                 + "all users of the cluster can read them\(earlier ?? "")")
+        if !version.isCurrent {
+            Output.notice(
+                "another put has replaced this version meanwhile; it stays for 7 days, as "
+                    + "\(name)@\(version.version)")
+        }
         guard copies >= plan.copies else {
             throw ClientFailure(
                 "tasks can use \(name), but no second node has taken a copy; the nodes keep trying, so "
@@ -115,7 +120,8 @@ package struct DataUpload: Sendable {
     /// Waits for a tree's replication while it makes progress, repeating the request after each
     /// 1-hour timeout.
     private func copy(_ tree: FileTree, wanted: Int, _ api: BlobAPI) async throws -> Int {
-        let bar = ProgressBar("copying to a second node")
+        // Compression and earlier versions lower the amount, by how much is unknown.
+        let bar = ProgressBar("copying at most \(UsageText.bytes(tree.sizeBytes)) to a second node")
         defer { bar.finish() }
         var doneBytes: UInt64 = 0
         while true {

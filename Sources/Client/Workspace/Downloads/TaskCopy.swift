@@ -131,6 +131,9 @@ package struct TaskCopy {
             let start = DownloadGlobs.literalStart(of: try TreePath(path))
             notices = await StoppedAttempts(api: api, task: task, path: start).notices()
         }
+        if isInputs, path.isEmpty, let spec = task.spec {
+            DataPaths.omissions(fromInputsOf: spec).forEach(Output.notice)
+        }
         // Print the notices even on failure: the path may exist only in an earlier attempt.
         defer { for notice in notices { Output.error(notice) } }
         let choice = TaskResults.Choice(

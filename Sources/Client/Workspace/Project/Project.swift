@@ -34,13 +34,13 @@ package struct Project: Sendable {
         }
     }
 
-    /// Finds the project that contains the current folder; always `nil` inside a task.
+    /// Finds the project that contains the folder `start`; always `nil` inside a task.
     ///
     /// - Throws: `ClientFailure` with the invalid line of `magpie.toml`.
-    package static func find() throws -> Project? {
+    package static func find(from start: String = ".") throws -> Project? {
         let variables = ProcessInfo.processInfo.environment
         guard variables["MAGPIE_TASK_ID"] == nil, !Files.exists(TaskClient.folder),
-            let folder = LocalPath(".").resolved
+            let folder = LocalPath(start).resolved
         else { return nil }
         let users = [
             geteuid(), geteuid() == 0 ? variables["SUDO_UID"].flatMap { UInt32($0) } : nil,
@@ -54,7 +54,7 @@ package struct Project: Sendable {
                 return nil
             }
             var project = try Project(top: top, folder: folder)
-            project.file = try ProjectFile(at: project.path, in: top)
+            project.file = try ProjectFile(at: start == "." ? project.path : path, in: top)
             return project
         }
         return nil

@@ -44,20 +44,24 @@ package struct Steps {
         "merged \(task) \(folder)"
     }
 
-    /// Warns if an ended task saw files that a parent had deleted without `--delete`.
-    package static func showKeptDeletions(
+    /// Warns if an ended task saw files that a parent had deleted without `--delete`, or lacked
+    /// what a parent wrote in a data set.
+    package static func showLostChanges(
         for task: TaskView, sentAs spec: SpecView?, _ connection: Connection
     ) async {
         guard let spec, spec.atHome == true, task.state != .canceled else { return }
         for id in (spec.dependencies ?? []).map(\.task).distinct.suffix(ancestorsMax) {
-            guard let step = try? await connection.task(id), step.spec?.delete != true,
-                step.spec?.resultFolder == spec.resultFolder,
-                let remark = step.remarks.first(where: {
-                    $0.cause == OutputRemark.Cause.deletedInputs.rawValue
-                })
+            guard let step = try? await connection.task(id),
+                step.spec?.resultFolder == spec.resultFolder
             else { continue }
             let name = step.name ?? String(id.suffix(12))
-            Output.notice("earlier step \(name): \(remark.message)")
+            func line(_ cause: OutputRemark.Cause) -> String? {
+                step.remarks.first { $0.cause == cause.rawValue }
+                    .map { "earlier step \(name): \($0.message)" }
+            }
+            if spec.data != nil { Output.notice(line(.dataChanges)) }
+            guard step.spec?.delete != true, let deletions = line(.deletedInputs) else { continue }
+            Output.notice(deletions)
             Output.notice(
                 "\(name) had no --delete, so this task saw those files if your folder still had them"
             )

@@ -76,7 +76,7 @@ extension RemarkView {
         case .homeSettings:
             !Memo.advice.add([(try? Project.find())?.key(for: message) ?? message]).isEmpty
         case .memoryKill, .killedWriter, .strayFiles, .homeFiles, .missingLocale, .processLimit,
-            .dataChanges, nil:
+            .dataChanges, .dataCopies, nil:
             true
         }
     }

@@ -42,6 +42,11 @@ package struct LeftBehind: Sendable {
             hasFiles || plan.omittedEnvironment != nil || task.exitCode == Self.notFoundCode
         else { return false }
         let output = "\(await OutputTail.of(task, connection) ?? "")\n\(task.reason)"
+        if spec.data != nil, output.contains("No space left on device") {
+            Output.notice(
+                "opening a file of a data set for writing copies all of it; if the task does that "
+                    + "only to read, open the file read-only")
+        }
         let start = MergeOptions.submissionTime(of: task.id) ?? .max
         guard let (text, option) = cure(for: output, since: start) else {
             if let program = SystemProgram(missedIn: output, by: spec, shell: variables) {

@@ -73,6 +73,13 @@ package struct UploadCacheFolder {
         FileOrigins(upload: record(of: task), ledgerFolder: ledgerPath)
     }
 
+    /// The records of the files that `data get` wrote; they are kept apart, since they are many.
+    var dataOrigins: FileOrigins {
+        let folder = "\(dataPath)-downloads"
+        mkdir(folder, 0o700)
+        return FileOrigins(ledgerFolder: folder)
+    }
+
     /// Deletes the oldest cache files beyond the limits; the newest file always stays.
     func prune() {
         prune(path)

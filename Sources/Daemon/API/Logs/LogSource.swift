@@ -16,7 +16,7 @@ struct LogLook: Sendable {
     var end: TaskStatus?
     /// The attempt whose output ended because it was preempted, and the task that preempted it.
     var preemption: (attempt: FencingToken, task: TaskID)?
-    /// Whether the attempt that was read never ran, because its node lacked the folder of a volume.
+    /// Whether the attempt that was read never ran, because its node lacked a volume or an input.
     var wasPassedOn = false
 }
 
@@ -150,7 +150,10 @@ struct LogSource: Sendable {
             return try await readRest(query, attempt, start)
         }
         let ending = status.attempts.first { $0.token == attempt }?.reason ?? ""
-        if case .volumeMissing = OutcomeReason(stored: ending).cause { look.wasPassedOn = true }
+        switch OutcomeReason(stored: ending).cause {
+        case .volumeMissing, .inputsMissing: look.wasPassedOn = true
+        default: break
+        }
         // Report a truncated log only once, at the next attempt or the task's end.
         if status.token != attempt || status.state.isTerminal {
             look.hasGap = look.hasGap || chunk.isCut
