@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The cases with many files: a data set, and a large project. Sourced, not run.
+# The cases of data that is sent once: a data set, a large project, and a Python value. Sourced, not run.
 #
 # shellcheck disable=SC2154,SC2034 # The parts share the variables of Scripts/benchmarks/files.
 
@@ -87,3 +87,10 @@ case_many() {
 
 # The CPU time of node 1's daemon, with the children that it has waited for.
 daemon_seconds() { awk -v hz="$(getconf CLK_TCK)" '{ print ($14 + $15 + $16 + $17) / hz }' "/proc/${daemons[node1]}/stat"; }
+
+case_value() {
+    new_cluster 1
+    cp "$parts/shared_value.py" .
+    quietly env MAGPIE_NODE=ssh://near "$environment/bin/python" shared_value.py
+    record "magpie.put of 100 MB for eight workers, sent beside its size" MiB '<= 1.1' "$(<"$work/output")" 95.37
+}
