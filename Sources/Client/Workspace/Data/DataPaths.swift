@@ -55,7 +55,8 @@ package enum DataPaths {
                 }
                 Output.notice(
                     "the job lacks the data set \(mount.name), whose path is not below its folder; "
-                        + "submit it from \(project.top)")
+                        + "submit it from \(project.top), and begin its script with: cd "
+                        + Shell.quoted(LocalPath(project.folder).below(project.top)))
                 return nil
             }
         } catch {

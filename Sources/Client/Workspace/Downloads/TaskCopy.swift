@@ -133,6 +133,11 @@ package struct TaskCopy {
         }
         if isInputs, path.isEmpty, let spec = task.spec {
             DataPaths.omissions(fromInputsOf: spec).forEach(Output.notice)
+        } else if path.isEmpty {
+            let causes = [OutputRemark.Cause.dataChanges, .dataCopies].map(\.rawValue)
+            for remark in task.remarks where causes.contains(remark.cause) {
+                Output.notice(remark.message)
+            }
         }
         // Print the notices even on failure: the path may exist only in an earlier attempt.
         defer { for notice in notices { Output.error(notice) } }
