@@ -138,7 +138,7 @@ extension ClientCommand {
         let isNested =
             rest.first == "nodes"
             && ["list", "drain", "resume", "forget", "evict"].contains(rest.dropFirst().first)
-            || ["image", "limits", "schedule", "slurm"].contains(rest.first)
+            || ["data", "image", "limits", "schedule", "slurm"].contains(rest.first)
                 && rest.dropFirst().first?.hasPrefix("-") == false
         let names = isNested ? 2 : 1
         return Array(rest.prefix(names)) + words.prefix(count) + rest.dropFirst(names)
