@@ -153,9 +153,7 @@ final class MergeWriter {
         options.group != nil && options.marks.carried.contains(entry.path)
     }
 
-    private func isResult(_ entry: TreeEntry) -> Bool {
-        !unchanged.contains(entry.path)
-    }
+    private func isResult(_ entry: TreeEntry) -> Bool { !unchanged.contains(entry.path) }
 
     /// Whether an earlier download from the same task wrote a local file or link.
     private func isEarlierVersion(_ local: FileStatus) -> Bool {
@@ -204,7 +202,8 @@ final class MergeWriter {
                     obstacle = .outwardLink
                 }
             } else if givesWay(local, named: name) {
-                if link?.staysInside(at: destination.names(of: entry.path)) == false {
+                let leaves = link?.staysInside(at: destination.names(of: entry.path)) == false
+                if leaves || options.keepsAllReplaced {
                     try setAside(local, named: name, in: parent, for: entry)
                 } else {
                     parent.file.remove(FileName(name))
@@ -225,12 +224,12 @@ final class MergeWriter {
         throw BesideNames.exhaustion(beside: name, in: parent)
     }
 
-    /// Backs up and removes a local symlink that leaves the destination, to make way for `entry`.
+    /// Backs up and removes a local file or link, to make way for `entry`.
     private func setAside(
-        _ link: FileStatus, named name: [UInt8], in parent: OutputFolder, for entry: TreeEntry
+        _ local: FileStatus, named name: [UInt8], in parent: OutputFolder, for entry: TreeEntry
     ) throws(FileTreeError) {
         let place = try options.replaced.move(
-            name, being: link, in: parent, as: destination.names(of: entry.path),
+            name, being: local, in: parent, as: destination.names(of: entry.path),
             below: destination.folder)
         if let place { options.note(.replaced(parent.localPath(of: name), keptIn: place)) }
     }

@@ -298,7 +298,9 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
             let (path, away) = ("\(directory)/\(key)", scratchPath)
             unlink("\(path)/record")
             synced.remove(path)
-            trees[key] = nil
+            // The freed space must not count a second time, as idle.
+            let sizeBytes = trees.removeValue(forKey: key)?.record.sizeBytes ?? 0
+            idleBytes.store(idleSizeBytes - min(idleSizeBytes, sizeBytes), ordering: .relaxed)
             counts.evictionCount += 1
             if rename(path, away) != 0 { Files.remove(path) }
             return away

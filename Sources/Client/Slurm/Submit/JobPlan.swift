@@ -69,7 +69,7 @@ struct JobPlan {
         request.advice = environment.notice
         resources.reserve(in: &spec)
         request.files.here = !origin.folder.isShared
-        if request.files.here { spec.data = DataPaths.ofJob(in: origin.folder.path).nonEmpty }
+        spec.data = Self.dataSets(in: origin.folder)
         spec.volumes = origin.folder.shared.map { "\($0):\($0)" }.nonEmpty
         spec.workdir = origin.folder.isShared ? origin.folder.path : nil
         spec.constraints = placement.labels.nonEmpty
@@ -105,6 +105,17 @@ struct JobPlan {
         }
         try read(work, arguments, origin.folder)
         spec.environment = variables.map { "\($0.key)=\($0.value)" }.sorted()
+    }
+
+    /// The project's data sets; a job in a shared folder sees that folder's own files instead.
+    private static func dataSets(in folder: JobFolder) -> [String]? {
+        guard folder.isShared else { return DataPaths.ofJob(in: folder.path).nonEmpty }
+        if (try? Project.find(from: folder.path))?.file.options["data"]?.isEmpty == false {
+            Output.notice(
+                "the job runs in a shared folder, so it does not get the data sets of magpie.toml; "
+                    + "to use them, start it with 'client run'")
+        }
+        return nil
     }
 
     private func warnOfModules(in script: JobScript) {
