@@ -102,6 +102,24 @@ import Testing
         }
     }
 
+    /// The cursor names no attempt while the next one has no log yet.
+    @Test(
+        arguments: [([9], false), ([5, 9], false), ([7], true), ([8], true)] as [([UInt64], Bool)])
+    func `a task runs again only if its program had started`(started: [UInt64], isNew: Bool) throws
+    {
+        let query = try LogQuery(URI("/logs?follow=true").queryParameters)
+        var (page, text) = (LogPage(query: query, isFramed: true), "")
+        let token = { (index: UInt64) in FencingToken(generation: 1, index: index) }
+        for attempt in [token(7), nil, token(9)] {
+            let look = LogLook(
+                chunk: LogChunk(entries: [], next: .beginning, isEnd: false),
+                cursor: AttemptCursor(attempt: attempt, place: .beginning), hasGap: false,
+                started: started.map(token))
+            text += String(buffer: try page.buffer(of: look))
+        }
+        #expect(text.contains("isNewAttempt") == isNew)
+    }
+
     /// A log that grows by three lines on each read, while a read returns only two.
     private final class GrowingLog {
         private(set) var count: Int

@@ -16,8 +16,10 @@ struct LogPage {
     private var toldPreemption: FencingToken?
     /// How many `tail` lines remain to be sent; `nil` when following.
     private var linesLeft: Int?
-    /// The attempt last announced to the client.
+    /// The attempt being read.
     private var attempt: FencingToken?
+    /// Whether the client may have output of that attempt.
+    private var hasOutput: Bool
 
     private static let gapCauses =
         "it was rotated out before it was read, the node's disk was full, or it was never copied"
@@ -37,7 +39,7 @@ struct LogPage {
         self.member = member
         self.query = query
         self.isFramed = isFramed
-        attempt = query.attempt
+        (attempt, hasOutput) = (query.attempt, query.attempt != nil)
         if !query.follows, case .lastLines(let count, _) = query.start { linesLeft = Int(count) }
     }
 
@@ -55,7 +57,7 @@ struct LogPage {
         }
         for notice in notices(of: look) { try buffer.write(json: notice) }
         let runs = LogPage.runs(of: entries, areTimed: query.hasTimes)
-        let isNewAttempt = goesOn(to: look.cursor.attempt) && !look.wasPassedOn
+        let isNewAttempt = runsAgain(look)
         for (index, run) in runs.enumerated() {
             let isLast = index == runs.count - 1
             var frame = LogFrame(run)
@@ -101,10 +103,18 @@ struct LogPage {
         return (look, true)
     }
 
-    private mutating func goesOn(to next: FencingToken?) -> Bool {
-        guard let next, next != attempt else { return false }
-        defer { attempt = next }
-        return attempt != nil
+    /// Follows the cursor, and returns whether it has passed an attempt whose program ran.
+    ///
+    /// A node that lacks a volume or an input gives up its attempt before the program starts.
+    private mutating func runsAgain(_ look: LogLook) -> Bool {
+        guard let next = look.cursor.attempt else { return false }
+        let (last, hadOutput) = (attempt, hasOutput)
+        attempt = next
+        hasOutput =
+            next == last && hadOutput
+            || !look.chunk.entries.isEmpty && look.cursor.place != .beginning
+        guard let last, next != last else { return false }
+        return hadOutput || look.started?.contains { last <= $0 && $0 < next } != false
     }
 
     private mutating func notices(of look: LogLook) -> [LogFrame] {

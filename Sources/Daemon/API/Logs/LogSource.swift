@@ -16,8 +16,8 @@ struct LogLook: Sendable {
     var end: TaskStatus?
     /// The attempt whose output ended because it was preempted, and the task that preempted it.
     var preemption: (attempt: FencingToken, task: TaskID)?
-    /// Whether the attempt that was read never ran, because its node lacked a volume or an input.
-    var wasPassedOn = false
+    /// The attempts whose programs are known to have started, if the cursor moved to another one.
+    var started: [FencingToken]?
 }
 
 /// Reads the log of a task or of a chunk, from one attempt to the next.
@@ -80,7 +80,12 @@ struct LogSource: Sendable {
         _ query: LogQuery, _ wanted: FencingToken?, _ start: LogStart, wait: Duration
     ) async throws -> LogLook {
         do {
-            return try await read(query, wanted, start, wait: wait)
+            var look = try await read(query, wanted, start, wait: wait)
+            if look.cursor.attempt != wanted {
+                let attempts = try await status(waitAtMost: .zero) { _ in true }?.attempts
+                look.started = attempts?.filter { $0.started != nil }.map(\.token)
+            }
+            return look
         } catch let refusal as Refusal where refusal.code == .unavailable {
             guard let wanted, query.follows, query.number == nil,
                 let next = try await driver.read({ $0.attempt(afterLost: wanted, of: task) })
@@ -148,11 +153,6 @@ struct LogSource: Sendable {
         guard let status else { throw Refusal.removed(self.chunk?.array ?? task) }
         if chunk.isCopy, chunk.entries.isEmpty, !chunk.isCut, !isOver, goesOn(status) {
             return try await readRest(query, attempt, start)
-        }
-        let ending = status.attempts.first { $0.token == attempt }?.reason ?? ""
-        switch OutcomeReason(stored: ending).cause {
-        case .volumeMissing, .inputsMissing: look.wasPassedOn = true
-        default: break
         }
         // Report a truncated log only once, at the next attempt or the task's end.
         if status.token != attempt || status.state.isTerminal {
