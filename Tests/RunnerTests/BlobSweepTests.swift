@@ -66,6 +66,13 @@ import TreeFixtures
         #expect(await fixture.blobs(in: "sha256").isEmpty)
     }
 
+    @Test func `the blobs of a resumed upload go with their tree`() async throws {
+        let sample = try SampleTree()
+        try await fixture.send(sample)
+        store.drop([try await fixture.upload(sample)])
+        #expect(await fixture.blobs(in: "sha256").isEmpty)
+    }
+
     @Test func `blobs that were reported as present stay for an hour`() async throws {
         let (stored, staged) = (try SampleTree(), try SampleTree())
         let record = try await fixture.storeOutputs(stored)

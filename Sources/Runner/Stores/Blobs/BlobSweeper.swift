@@ -36,6 +36,7 @@ final class BlobSweeper: @unchecked Sendable {
 
     /// Counts a newly committed tree's references to its blobs, then releases the writer's pins.
     func committed(_ tree: BlobDigest, pinning keys: Set<BlobKey>) {
+        blobs.endLeases(of: keys)
         queue.add { [self] in
             if references != nil { count(tree, keys) }
             blobs.unpin(keys)

@@ -96,6 +96,11 @@ final class TreeBlobs: @unchecked Sendable {
         lock.withLock { leases = leases.filter { $0.value >= time } }
     }
 
+    /// Ends the leases of blobs that a tree now protects, so that they go when the tree does.
+    func endLeases(of keys: Set<BlobKey>) {
+        lock.withLock { for key in keys { leases[key] = nil } }
+    }
+
     // MARK: Reading
 
     /// The disk space of committed (durable) blobs, and of uncommitted (staged) ones.
