@@ -9,8 +9,8 @@ package import Model
 package struct FeatureGate: Sendable {
     /// The first byte of the keys of forgotten members in `DurableSpace.identity`.
     private static let keyPrefix: UInt8 = 16
-    /// The key of a stored flag that says the cluster has had a task with the `pause` policy.
-    private static let pauseKey: [UInt8] = [18]
+    /// The key of the stored `floor`: 1 for `release5`, and 2 for `release6`.
+    private static let floorKey: [UInt8] = [18]
     /// The maximum number of node names listed in a refusal.
     private static let namesMax = 16
 
@@ -35,7 +35,9 @@ package struct FeatureGate: Sendable {
     package init(level: FeatureLevel, restored: DurableImage) {
         self.level = level
         commonLevel = level
-        if restored.value(of: Self.pauseKey, in: .identity) != nil { floor = .release5 }
+        if let value = restored.value(of: Self.floorKey, in: .identity) {
+            floor = value == [2] ? .release6 : .release5
+        }
         for row in restored[.identity] where row.key.first == FeatureGate.keyPrefix {
             guard
                 case .forgotten(let node, let incarnation)? = try? BlobMessage(decoding: row.value)
@@ -109,7 +111,15 @@ package struct FeatureGate: Sendable {
     package mutating func note(_ spec: TaskSpec) -> [Action] {
         guard spec.onPartition == .pause, floor < .release5 else { return [] }
         floor = .release5
-        return [.persist([.put(.identity, key: Self.pauseKey, value: [1])])]
+        return [.persist([.put(.identity, key: Self.floorKey, value: [1])])]
+    }
+
+    /// Raises the feature level required to join if the lock enforces a schedule's `--overlap
+    /// forbid`, since older nodes cannot read those claims.
+    package mutating func noteForbiddenOverlap() -> [Action] {
+        guard isOpen(.release6), floor < .release6 else { return [] }
+        floor = .release6
+        return [.persist([.put(.identity, key: Self.floorKey, value: [2])])]
     }
 
     /// Records and broadcasts an operator's declaration that `node`, which runs an older release,

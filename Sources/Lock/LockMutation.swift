@@ -18,6 +18,8 @@ package enum LockMutation: String, MutationSwitch {
     case reopensClosed
     /// Grants a task that was collected.
     case grantsCollected
+    /// Grants a run that must not overlap while another run of its schedule is held.
+    case grantsOverlappingRuns
     /// Frees a node's claims when its session expires, even those that should wait for the node.
     case freesWaiting
     /// Declares a node gone while its session is live.

@@ -175,6 +175,9 @@ package struct AcquireRequest: Hashable, Sendable {
     package var attemptsMax: UInt32?
     /// The task's policy for when its holder is cut off; the lock treats `.pause` as `.wait`.
     package var onPartition: PartitionPolicy
+    /// For a run that must not overlap others of its schedule, how many runs directly before it
+    /// are known to be closed; requires `FeatureLevel.release6`.
+    package var closedRunCount: UInt64?
 
     /// Makes a request.
     package init(

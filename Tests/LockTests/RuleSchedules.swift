@@ -22,6 +22,7 @@ struct RuleSchedules {
         case .forgetsEarlierLives: lateForgetOfAnEarlierInstance()
         case .reopensClosed: cancelAfterTheEnd()
         case .grantsCollected: claimAfterCollection()
+        case .grantsOverlappingRuns: runsOfTwoStarts()
         case .freesWaiting: waitingHolderIsCutOff()
         case .forgetsLiving: forgetWhileItLives()
         case .opensUnnamed: lateOpeningOfAnEarlierInstance()

@@ -205,6 +205,34 @@ import Testing
         #expect(cluster.startedMinutes == [1, 2])
     }
 
+    /// Node 2 reaches the lock, but hears nothing of the first submission or of its run.
+    @Test func `runs do not overlap while two nodes disagree on the first one`() throws {
+        let cluster = try FileCluster(3, isReadable: true)
+        cluster.loses = { ($0 == 2 || $1 == 2) && $2.hasPrefix("table") }
+        cluster.add(FileCluster.scheduled())
+        cluster.jump(to: 1)
+        cluster.add(FileCluster.scheduled(), at: 2)
+        cluster.jump(to: 2, wait: 10)
+        #expect(try cluster.node(2) { $0.task(FileCluster.run(2))?.state } == .queued)
+        #expect(cluster.startedMinutes == [1])
+        try cluster.finish(FileCluster.run(1))
+        cluster.run(for: .seconds(10))
+        #expect(cluster.startedMinutes == [1, 2])
+    }
+
+    @Test(arguments: [false, true])
+    func `no older node joins once the lock keeps runs apart`(isMixed: Bool) throws {
+        let cluster = try FileCluster(3)
+        if isMixed { _ = try cluster.add(.release5) }
+        cluster.run(for: .seconds(5))
+        cluster.add(FileCluster.scheduled())
+        cluster.jump(to: 1)
+        cluster.stop(0)
+        try cluster.start(0)
+        cluster.run(for: .seconds(5))
+        #expect(try (cluster.add(.release5)?.refusal == nil) == isMixed)
+    }
+
     /// Node 2 accepts the schedule first, and is down when the first run is due.
     @Test(.slow)
     func `the earlier of two start times wins, and its skip spares the later one's runs`()

@@ -107,6 +107,7 @@ extension Node {
             &round, dispatcher.arrays, replica.table, membership, content,
             executor.supervisor.devices, at: now)
         { lock(close) }
+        if content.features.isOpen(.release6) { round.forbidOverlaps(replica.table) }
         perform(round.request)
     }
 

@@ -69,6 +69,10 @@ extension Node {
         if let record {
             executor.logs.taskChanged(record)
             perform(content.features.note(record.spec))
+            // A node without a session may not know the members' versions yet.
+            if table.forbidsOverlap(of: record), lock.mayAcquire {
+                perform(content.features.noteForbiddenOverlap())
+            }
         }
         executor.supervisor.taskChanged(task, record, at: now)
         membership.requiredFeatures = requiredFeatures

@@ -13,8 +13,9 @@ extension LockOperation: WireCodable {
             writer.byte(2)
             session.encode(into: &writer)
         case .acquire(let request, let session):
-            writer.byte(3)
+            writer.byte(request.closedRunCount == nil ? 3 : 13)
             request.encode(into: &writer)
+            if let count = request.closedRunCount { writer.varint(count) }
             session.encode(into: &writer)
         case .release(let claim, let end, let notBefore):
             writer.byte(4)
@@ -96,6 +97,10 @@ extension LockOperation: WireCodable {
         case 10: self = .endRecovery
         case 11: self = .changeRing(try KeyRingChange.Kind(from: &reader))
         case 12: self = .drop(try ContainerID(from: &reader), after: try SessionID(from: &reader))
+        case 13:
+            var request = try AcquireRequest(from: &reader)
+            request.closedRunCount = try reader.varint()
+            self = .acquire(request, try SessionID(from: &reader))
         default: throw .malformed
         }
     }

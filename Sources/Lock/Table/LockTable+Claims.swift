@@ -37,6 +37,9 @@ extension LockTable {
         case nil:
             guard !isFull else { return .backingOff(LockTable.fullTableBackoff) }
         }
+        if wouldOverlap(request), !mutation.isOn(.grantsOverlappingRuns) {
+            return .backingOff(LockTable.overlapBackoff)
+        }
         put(
             .held(
                 Claim(
@@ -51,6 +54,22 @@ extension LockTable {
         guard case .held(let claim)? = entries[task] else { return false }
         return claim.session == session && claim.formerHolder == nil
     }
+
+    /// Whether a run that must not overlap is requested while another run of its schedule is held.
+    ///
+    /// Runs that are known to be closed do not count: a forced quorum can bring back their claims.
+    private func wouldOverlap(_ request: AcquireRequest) -> Bool {
+        guard let count = request.closedRunCount else { return false }
+        let own = request.birth
+        let closed = (own.sequence - min(count, own.sequence))..<own.sequence
+        return (sessions.values.map(\.claims) + waiting.values).joined().contains { task in
+            guard case .held(let claim)? = entries[task] else { return false }
+            return claim.birth.origin == own.origin && !closed.contains(claim.birth.sequence)
+        }
+    }
+
+    /// The backoff for a run while another run of its schedule is held.
+    static let overlapBackoff: Duration = .seconds(2)
 
     /// The backoff for a task requested while the lock recovers.
     static let recoveryBackoff: Duration = .seconds(1)

@@ -254,3 +254,10 @@ package struct Schedules: Sendable {
             table: table)
     }
 }
+
+extension TaskTable {
+    /// Whether a record is a schedule with `--overlap forbid`, or one of its runs.
+    package func forbidsOverlap(of task: TaskRecord) -> Bool {
+        (task.spec.owningSchedule.flatMap { record($0) } ?? task).spec.schedule?.overlap == .forbid
+    }
+}

@@ -1,5 +1,6 @@
 import Lock
 package import Model
+package import Table
 
 extension Scheduler {
     /// Changes to the set of claimable tasks, reported to the scheduler by other components.
@@ -19,6 +20,19 @@ extension Scheduler {
         var batch: [AcquireRequest] = []
         /// Whether the batch takes no more claims, because its last task preempts others.
         var isComplete = false
+
+        /// Makes the lock enforce `--overlap forbid` for the gathered claims.
+        ///
+        /// The table alone cannot: two nodes that accepted the same schedule may disagree on its
+        /// first run. A run has a record only once the runs that its number counts are closed.
+        package mutating func forbidOverlaps(_ table: TaskTable) {
+            for index in batch.indices {
+                guard let run = table.record(batch[index].task), table.forbidsOverlap(of: run),
+                    case .run(_, let number, _)? = run.spec.scheduleRole
+                else { continue }
+                batch[index].closedRunCount = max(number, 1) - 1
+            }
+        }
 
         /// Asks the lock for the gathered claims.
         package var request: [Action] {
