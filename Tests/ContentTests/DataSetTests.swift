@@ -222,6 +222,24 @@ import Testing
         }
     }
 
+    @Test(arguments: [nil, false, true], [4_000, 8_000] as [UInt64])
+    func `a removed set makes room to unpack another, unless an open task names it`(
+        isTaskOpen: Bool?, diskBytes: UInt64
+    ) throws {
+        let cluster = try FileCluster(1)
+        cluster.giveDisk(diskBytes, to: 0)
+        (cluster.sizes[one.digest], cluster.sizes[two.digest]) = (800, 1_800)
+        cluster.put(one, as: "old")
+        if isTaskOpen != nil { cluster.submit(1, FileCluster.spec(data: "old", on: 9)) }
+        if isTaskOpen == false { _ = cluster.reply(0, .cancel(FileCluster.task(1))) }
+        cluster.put(two, as: "new")
+        cluster.pass(20)
+        cluster.change("old", .remove(version: nil))
+        cluster.pass(10)
+        #expect(cluster.holders(of: one).isEmpty == (isTaskOpen != true && diskBytes == 4_000))
+        #expect(cluster.holders(of: two) == [0])
+    }
+
     @Test(arguments: [1, 2])
     func `the second copy avoids a drained node`(drained: Int) throws {
         let cluster = try FileCluster(3)

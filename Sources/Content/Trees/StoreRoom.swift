@@ -127,6 +127,12 @@ package struct StoreRoom: Sendable {
         return (disk.floorBytes + disk.floorBytes / 8 + working + working / 4).less(disk.freeBytes)
     }
 
+    /// How many more bytes the disk needs to unpack all stored data sets.
+    var unpackingShortage: UInt64 {
+        guard let disk, dataSum > 0 else { return 0 }
+        return (disk.floorBytes + dataSum).less(disk.freeBytes + disk.cacheBytes)
+    }
+
     /// How many bytes of unfetched results exceed an operator-set budget.
     func budgetShortage(_ passing: Passing) -> UInt64 {
         disk?.isBudgetStrict == true ? unfetchedBytes.less(passing.newBytes).less(share(100)) : 0

@@ -21,6 +21,8 @@ package struct TreeIndex: Sendable {
         package fileprivate(set) var sketch: TreeSketch?
         /// The node that received the upload, if the tree is a retained version of a data set.
         fileprivate(set) var origin: NodeID?
+        /// Whether a task has named the tree as a data set, which may have been removed since.
+        fileprivate(set) var isTaskData = false
 
         /// Whether the tree is a kept version of a data set.
         package var isDataSet: Bool { origin != nil }
@@ -157,6 +159,7 @@ package struct TreeIndex: Sendable {
         if unclaimed.remove(task) != nil { claimParts(of: task, for: spec.submitter) }
         var changed = name(in: record, table)
         for sketch in spec.sketches { uses[sketch.tree]?.sketch = sketch }
+        for tree in spec.dataTrees { uses[tree.digest]?.isTaskData = true }
         guard case .results(let array, let page) = spec.arrayRole else { return changed }
         // Reindex the chunks on this result page, which says whether their results were fetched.
         for row in table.chunkRows(withResultsOn: record, page: page, of: array) {

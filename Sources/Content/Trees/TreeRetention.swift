@@ -4,7 +4,8 @@ package import Model
 ///
 /// An unreferenced tree is dropped after a grace period, which is short for an old checkpoint. When
 /// space is low, the order is: unreferenced trees, inputs of ended tasks, fetched outputs, then
-/// logs and other outputs, oldest first. `ResultEviction` handles unfetched results.
+/// logs and other outputs, oldest first. `ResultEviction` handles unfetched results. Removed data
+/// sets go sooner, if the others could not be unpacked.
 package struct TreeRetention: Sendable {
     private struct Entry: Sendable {
         let stored: StoredTree
@@ -15,6 +16,7 @@ package struct TreeRetention: Sendable {
         /// Whether the tree is a replaced checkpoint that nobody has requested since.
         var isSuperseded = false
         var isUnfetched = false
+        var wasDataSet = false
     }
 
     /// A stored result that its owner has yet to fetch, and that no unfinished task needs.
@@ -167,6 +169,9 @@ package struct TreeRetention: Sendable {
         return isNamed ? [] : alarm.set(now + timing.evictionGrace)
     }
 
+    /// Records that a tree is, or has just ceased to be, a version of a data set.
+    mutating func markAsDataSet(_ tree: BlobDigest) { trees[tree]?.wasDataSet = true }
+
     /// Records whether a tree is an unfetched result.
     mutating func setUnfetched(_ tree: BlobDigest, _ isUnfetched: Bool) {
         guard let entry = trees[tree], entry.isUnfetched != isUnfetched else { return }
@@ -192,7 +197,7 @@ package struct TreeRetention: Sendable {
 
     /// After disk usage changes, schedules an eviction sweep and updates the budget-exempt size.
     mutating func review(at now: Instant) -> [Action] {
-        var actions = isUnderPressure ? alarm.set(now + pause) : []
+        var actions = isUnderPressure || room.unpackingShortage > 0 ? alarm.set(now + pause) : []
         let exempt = room.exemptBytes
         if max(exempt, toldExemptBytes) - min(exempt, toldExemptBytes) > (room.budgetBytes ?? .max)
             / 64
@@ -223,9 +228,16 @@ package struct TreeRetention: Sendable {
         let isCurrent = isTableCurrent(hasPeers: hasPeers, at: now)
         var chosen: [BlobDigest] = []
         if room.excessBytes > 0, isUsageCurrent, inTouchSince != nil {
-            chosen = evictions(index, isTableCurrent: isCurrent, isInUse: isInUse, at: now)
+            chosen = evictions(
+                of: room.excessBytes, index, isTableCurrent: isCurrent, at: now, sparing: isInUse)
         } else if isCurrent {
             chosen = expired(isInUse: isInUse, at: now)
+            if chosen.isEmpty, isUsageCurrent, room.unpackingShortage > 0 {
+                chosen = evictions(of: room.unpackingShortage, index, isTableCurrent: true, at: now)
+                {
+                    isInUse($0) || !isOnlyData($0, index)
+                }
+            }
         }
         var actions: [Action] = []
         if chosen.count > TreeRetention.droppedMax || room.diskExcessBytes > 0 {
@@ -268,13 +280,19 @@ package struct TreeRetention: Sendable {
         }.sorted()
     }
 
+    /// Whether a tree is or was a data set, and is no task's output.
+    private func isOnlyData(_ tree: BlobDigest, _ index: TreeIndex) -> Bool {
+        index[tree].map { $0.isTaskData && !$0.isOutput } ?? (trees[tree]?.wasDataSet == true)
+    }
+
     /// Picks trees to evict; outputs that a client has fetched qualify even within their grace
     /// period, or if the task table is stale.
     private func evictions(
-        _ index: TreeIndex, isTableCurrent: Bool, isInUse: (BlobDigest) -> Bool, at now: Instant
+        of bytes: UInt64, _ index: TreeIndex, isTableCurrent: Bool, at now: Instant,
+        sparing isSpared: (BlobDigest) -> Bool
     ) -> [BlobDigest] {
         var candidates: [(rank: Int, time: Int64, tree: BlobDigest)] = []
-        for (tree, entry) in trees where !entry.isUnfetched && !isInUse(tree) {
+        for (tree, entry) in trees where !entry.isUnfetched && !isSpared(tree) {
             let use = index[tree]
             guard use?.isPinned != true,
                 use?.isFetched == true
@@ -288,7 +306,7 @@ package struct TreeRetention: Sendable {
             }
         }
         candidates.sort { $0 < $1 }
-        return candidates.map(\.tree).taking(room.excessBytes) { trees[$0]?.stored.diskBytes ?? 0 }
+        return candidates.map(\.tree).taking(bytes) { trees[$0]?.stored.diskBytes ?? 0 }
     }
 }
 

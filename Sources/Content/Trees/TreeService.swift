@@ -143,6 +143,7 @@ package struct TreeService: Sendable {
         guard !changed.isEmpty else { return [] }
         stored.setDataBytes(data.diskBytes(in: stored))
         return changed.flatMap { tree in
+            stored.markAsDataSet(tree)
             if let sketch = index[tree]?.sketch { stored.describe(sketch) }
             return stored.setNamed(tree, isProtected(tree), at: now) + watch(tree, at: now)
         } + stored.review(at: now)
@@ -236,9 +237,9 @@ package struct TreeService: Sendable {
 
     /// Picks a data set version that this node could evict, if peers promise to keep their copies.
     private mutating func takeSpareData(at now: Instant) -> BlobDigest? {
-        guard stored.room.excessBytes > 0, !eviction.isHandingOver, !keepers.isEmpty else {
-            return nil
-        }
+        guard stored.room.excessBytes > 0, !eviction.isHandingOver,
+            keepers.count >= DataCopies.keptCount
+        else { return nil }
         return data.takeSpare(stored, index, notOfferedSince: now - timing.auditInterval, at: now)
     }
 

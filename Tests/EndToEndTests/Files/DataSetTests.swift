@@ -33,6 +33,21 @@ struct DataSetTests {
         ) { try await $0.play(["uses_a_small_disk"], of: ["Home", "Data"]) }
     }
 
+    @Test(.slow, .needsRoot) func `a removed set makes way on the second node too`() async throws {
+        let mounts = [MountPoint(), MountPoint()]
+        let unmount: @Sendable () -> Void = { for mount in mounts { mount.remove() } }
+        defer { unmount() }
+        try await TestCluster.run(
+            of: 2, options: TestCluster.shortLease,
+            preparing: {
+                for (mount, node) in zip(mounts, $0.nodes) {
+                    try mount.make(at: node.dataDirectory, megabytes: 600)
+                }
+            },
+            afterwards: { unmount() }
+        ) { try await $0.play(["replaces_a_set_on_small_disks"], of: ["Home", "Data"]) }
+    }
+
     @Test(.needsRoot) func `tasks go to the one node that has the folder of a volume`() async throws
     {
         let mountsScans = """

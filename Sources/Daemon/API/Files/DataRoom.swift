@@ -9,11 +9,14 @@ struct DataRoom {
     private let own: Store
     /// The other nodes that answered, the one with most room first.
     private let others: [Store]
+    /// The most room on any node, which may exceed what one set can take.
+    private let freeBytesMax: UInt64
 
     init(_ stores: [NodeID: StoreUse], own id: NodeID, names: [(id: NodeID, name: String)]) {
         let all = names.compactMap { member in
             stores[member.id]?.dataRoomBytes.map { (member.id, Store(member.name, $0)) }
         }
+        freeBytesMax = stores.values.map { max($0.freeBytes, $0.dataRoomBytes ?? 0) }.max() ?? 0
         own = all.first { $0.0 == id }?.1 ?? ("this node", 0)
         others = all.filter { $0.0 != id }.map(\.1).sorted { $0.roomBytes > $1.roomBytes }
     }
@@ -26,8 +29,8 @@ struct DataRoom {
         copies: Int, notices: [String]
     ) {
         let remedy =
-            "free some space, or remove a set with 'client data rm' (one that was just stored keeps "
-            + "its room for five minutes); a new set may take half of a disk"
+            "free some space, or remove a set with 'client data rm' (its room can take five "
+            + "minutes to come back); a new set may take half of a disk"
         guard newBytes <= own.roomBytes else {
             let larger = others.prefix(2).filter { $0.roomBytes >= sizeBytes }.map(\.name)
             throw Refusal(
@@ -49,7 +52,7 @@ struct DataRoom {
         }
         var notices =
             others.isEmpty ? ["no other node is reachable, so the set gets only one copy"] : []
-        if max(own.roomBytes, others.first?.roomBytes ?? 0) / 2 < secondBytes {
+        if freeBytesMax / 2 < secondBytes {
             notices.append(
                 "a node unpacks a set before a task uses it, and none may have room for that "
                     + "(\(Self.text(sizeBytes)) more)")

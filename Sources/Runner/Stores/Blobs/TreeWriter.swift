@@ -93,12 +93,23 @@ package final class TreeWriter: BlobSink, @unchecked Sendable {
                 try store.space.admit(diskBytes)
             }
         } else if purpose == .result || totalBytes > TreeWriter.smallSizeBytesMax,
-            let error = store.space.diskShortage(for: diskBytes)
+            let error = shortage(for: diskBytes)
         {
             lock.withLock { isRefused = purpose == .result }
             throw error
         }
         return try IncomingBlob(digest, in: store, verifies: purpose != .outputs)
+    }
+
+    /// An error if a blob does not fit on the disk.
+    ///
+    /// A transfer first waits for evictions, since the core counted on them when it accepted it.
+    private func shortage(for diskBytes: UInt64) -> BlobError? {
+        guard let error = store.space.diskShortage(for: diskBytes) else { return nil }
+        guard purpose == .result, !lock.withLock({ isRefused }) else { return error }
+        store.space.relieve()
+        store.space.awaitRoom(for: diskBytes)
+        return store.space.diskShortage(for: diskBytes)
     }
 
     /// Reads the manifest from a locally stored root blob.
