@@ -132,13 +132,15 @@ final class BlobService: Sendable {
 
     /// An event with the disk's free space; `nil` if the file system reports no size.
     var diskEvent: NodeEvent? {
+        // Read the cache first, or a tree that is evicted in between would count in neither.
+        let cacheBytes = runner?.idleTreeBytes ?? 0
         guard let disk = store.disk else { return nil }
         var room = DiskRoom(
             freeBytes: disk.freeBytes, totalBytes: disk.totalBytes, floorBytes: disk.floorBytes,
             leastBytes: disk.leastBytes, significantBytes: disk.significantBytes,
             isBudgetStrict: disk.isBudgetStrict)
         room.lacksInodes = disk.lacksInodes
-        room.cacheBytes = runner?.idleTreeBytes ?? 0
+        room.cacheBytes = cacheBytes
         return .blobs(.disk(room))
     }
 

@@ -261,8 +261,8 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
         }
         deleting.withLock {
             while evictOne(usedBefore: Date(timeIntervalSinceNow: -Self.idleTimeMax)) {}
+            measureIdleTrees()
         }
-        measureIdleTrees()
     }
 
     /// Updates `idleBytes`; that reads a file for each task, so a roomy disk skips it.
@@ -292,21 +292,22 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
     )
         -> Bool
     {
-        let path: String? = condition.withLock {
+        let evicted: (path: String, sizeBytes: UInt64)? = condition.withLock {
             guard let key = oldestUnused(usedBefore: limit, among: isIncluded) else { return nil }
             // Unlink the record first, so the tree is invalid even if renaming fails (full disk).
             let (path, away) = ("\(directory)/\(key)", scratchPath)
             unlink("\(path)/record")
             synced.remove(path)
-            // The freed space must not count a second time, as idle.
             let sizeBytes = trees.removeValue(forKey: key)?.record.sizeBytes ?? 0
-            idleBytes.store(idleSizeBytes - min(idleSizeBytes, sizeBytes), ordering: .relaxed)
             counts.evictionCount += 1
             if rename(path, away) != 0 { Files.remove(path) }
-            return away
+            return (away, sizeBytes)
         }
-        path.map(Files.remove)
-        return path != nil
+        guard let evicted else { return false }
+        Files.remove(evicted.path)
+        // The space counts as idle until it is free, or an upload would be refused meanwhile.
+        idleBytes.store(idleSizeBytes - min(idleSizeBytes, evicted.sizeBytes), ordering: .relaxed)
+        return true
     }
 
     private func oldestUnused(

@@ -1,5 +1,6 @@
 import Cluster
 import Model
+import OperatingSystem
 
 /// Decides before an upload whether two nodes have room for a data set.
 struct DataRoom {
@@ -16,7 +17,8 @@ struct DataRoom {
         let all = names.compactMap { member in
             stores[member.id]?.dataRoomBytes.map { (member.id, Store(member.name, $0)) }
         }
-        freeBytesMax = stores.values.map { max($0.freeBytes, $0.dataRoomBytes ?? 0) }.max() ?? 0
+        let free = stores.values.map { $0.freeBytes - min($0.freeBytes, DiskSpace.sizeBytesMin) }
+        freeBytesMax = (free + stores.values.compactMap(\.dataRoomBytes)).max() ?? 0
         own = all.first { $0.0 == id }?.1 ?? ("this node", 0)
         others = all.filter { $0.0 != id }.map(\.1).sorted { $0.roomBytes > $1.roomBytes }
     }
