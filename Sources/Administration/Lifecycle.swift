@@ -255,8 +255,9 @@ package struct Lifecycle: Sendable {
 
     private static let onlyCopyOfFiles = Refusal(
         .conflict,
-        "this node can't leave: it may have the only copy of the files of unfinished tasks; try "
-            + "again when another node is reachable and has disk space, or cancel those tasks")
+        "this node can't leave: it may have the only copy of the files of unfinished tasks, or of "
+            + "a data set; try again when another node is reachable and has disk space, or cancel "
+            + "those tasks and remove the sets that 'client data list' shows only here")
 
     private static let onlyCopyOfResults = Refusal(
         .conflict,

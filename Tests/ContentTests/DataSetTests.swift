@@ -250,6 +250,26 @@ import Testing
         #expect(cluster.holders(of: one) == [0, 3 - drained])
     }
 
+    @Test(arguments: [false, true])
+    func `a drain waits for a set's copy, unless the peers decline it and no task needs it`(
+        isNeeded: Bool
+    ) throws {
+        let cluster = try FileCluster(2, isReadable: true)
+        cluster.giveDisk(1_000, to: 1)
+        cluster.sizes[one.digest] = 1_500
+        cluster.put(one, as: "set")
+        if isNeeded { cluster.submit(1, FileCluster.spec(data: "set", on: 9)) }
+        cluster.loses = { $2.contains("kept(") }
+        _ = cluster.drain(0)
+        cluster.pass(60)
+        #expect(cluster.drain(0)?.step == .files)
+        cluster.loses = nil
+        cluster.pass(60)
+        let report = try #require(cluster.drain(0))
+        #expect(report.drain?.isComplete == !isNeeded && report.uncopiedCount == 1)
+        #expect(cluster.holders(of: one) == [0])
+    }
+
     @Test func `an older member prevents a put, and cannot join a cluster that has sets`() throws {
         let mixed = try FileCluster(1)
         try mixed.add(.release5)

@@ -219,12 +219,13 @@ package struct Drain: Sendable {
     /// Finishes one round of copying this node's trees to peers, then schedules another round or
     /// hands over the task table.
     ///
-    /// Rounds repeat for as long as an unfinished task's files are only on this node.
+    /// Rounds repeat for as long as an unfinished task's files are only on this node, or a data set
+    /// that the peers have not declined.
     private mutating func finishCopies(_ context: Context) -> [Action] {
         let unshared = context.membership.isLastMember ? [] : context.trees.unshared
         uncopiedCount = unshared.count
         copyRounds += 1
-        let triesAgain = copyRounds == 1 ? !unshared.isEmpty : unshared.contains(where: \.isPinned)
+        let triesAgain = !unshared.isEmpty && (copyRounds == 1 || context.trees.owesCopies)
         guard triesAgain, context.trees.hasPeers else {
             handover = .taskTable
             return [.table(.handOver)]

@@ -7,6 +7,8 @@ struct DataCopies: Sendable {
     private var names: [BlobDigest: String] = [:]
     /// When peers were last asked to keep each version, so that this node could evict its copy.
     private var offered: [BlobDigest: Instant] = [:]
+    /// The versions whose second copy the peers declined when they were last asked.
+    private(set) var refused: Set<BlobDigest> = []
 
     /// How many other nodes must promise to keep a version before this node drops its copy.
     static let keptCount = 2
@@ -15,6 +17,12 @@ struct DataCopies: Sendable {
     mutating func replace(with versions: [DataVersion]) {
         names = Dictionary(versions.map { ($0.tree.digest, $0.name) }) { first, _ in first }
         offered = offered.filter { names[$0.key] != nil }
+        refused = refused.filter { names[$0] != nil }
+    }
+
+    /// Records whether the peers declined a second copy of a tree.
+    mutating func setRefused(_ tree: BlobDigest, _ isRefused: Bool) {
+        if isRefused, names[tree] != nil { refused.insert(tree) } else { refused.remove(tree) }
     }
 
     /// The disk space of the stored data sets.

@@ -176,6 +176,10 @@ package struct TreeCopies: Sendable {
         let tree = wait.request.tree
         waitCounts[tree] = waitCounts[tree].flatMap { $0 > 1 ? $0 - 1 : nil }
         let holders = wait.asked.filter(\.hasStored).map(\.node)
-        return [.trees(.copied(tree, for: wait.owner, holders: holders))]
+        let refusals = wait.asked.count {
+            $0.hasRefused && $0.interruptions < Self.interruptionsMax
+        }
+        let isRefused = refusals > 0 && refusals == wait.asked.count
+        return [.trees(.copied(tree, for: wait.owner, holders: holders, isRefused: isRefused))]
     }
 }

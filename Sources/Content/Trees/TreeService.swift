@@ -31,7 +31,8 @@ package struct TreeService: Sendable {
         /// Tell a client which reachable nodes store each tree, or only how many (up to two).
         case count([BlobDigest], for: TreeSearches.Owner)
         case found(TreeSearches.Findings)
-        case copied(BlobDigest, for: TreeCopies.Owner, holders: [NodeID])
+        /// A copy has ended; `isRefused` if every peer that was asked has declined it.
+        case copied(BlobDigest, for: TreeCopies.Owner, holders: [NodeID], isRefused: Bool = false)
     }
 
     /// The service's timers.
@@ -111,7 +112,8 @@ package struct TreeService: Sendable {
         case .mend: return stored.damaged.sorted().flatMap { refetch($0) }
         case .count(let trees, let owner): return search(trees, for: owner, at: now)
         case .found(let findings): return found(findings, at: now)
-        case .copied(let tree, let owner, let holders):
+        case .copied(let tree, let owner, let holders, let isRefused):
+            if case .repair = owner { data.setRefused(tree, isRefused) }
             return copied(tree, for: owner, holders: holders, at: now)
         }
     }
@@ -198,6 +200,15 @@ package struct TreeService: Sendable {
     /// The index entries of stored trees that have no known copy on another node.
     package var unshared: [TreeIndex.Use] {
         stored.digests.compactMap { repair.partner(of: $0) == nil ? index[$0] : nil }
+    }
+
+    /// Whether this node has the only copy of an unfinished task's tree, or of a data set for which
+    /// a peer may have room.
+    package var owesCopies: Bool {
+        stored.digests.contains { tree in
+            guard repair.partner(of: tree) == nil, let use = index[tree] else { return false }
+            return use.isNeeded || use.isDataSet && !data.refused.contains(tree)
+        }
     }
 
     /// Handles an expired timer, unless it is obsolete.

@@ -148,8 +148,8 @@ struct NodeController: Sendable {
         }
         if report.uncopiedCount > 0 {
             warnings.append(
-                "no other node has taken \(report.uncopiedCount) of the inputs, outputs and logs "
-                    + "on node \(target.name); they can't be read while it is down")
+                "no other node has taken \(report.uncopiedCount) of the data sets, inputs, outputs "
+                    + "and logs on node \(target.name); they can't be read while it is down")
         }
         return warnings
     }
