@@ -202,6 +202,21 @@ import Testing
         _ = try cluster.launch(FileCluster.spec(on: attempt.node), as: FileCluster.task(2))
     }
 
+    @Test func `a canceled array ends although only the lock knows of a lost node's chunk`() throws
+    {
+        let cluster = try FileCluster(3, isReadable: true)
+        var spec = FileCluster.array(1, on: 2)
+        spec.onPartition = .pause
+        cluster.loses = { sender, _, packet in sender == 2 && packet.hasPrefix("table") }
+        cluster.submit(1, spec)
+        cluster.pass(5)
+        try #require(cluster.starts.count == 1)
+        cluster.cut(2)
+        _ = cluster.reply(0, .cancel(FileCluster.task(1)))
+        cluster.pass(90)
+        #expect(try cluster.status(FileCluster.task(1), at: 0).state == .canceled)
+    }
+
     @Test func `after a task has paused no older node joins, also when that task is gone`() throws {
         let cluster = try FileCluster(3)
         _ = try cluster.work(FileCluster.pausing(), for: 0)

@@ -12,12 +12,15 @@ extension LockNode {
     }
 
     /// The claims that wait for absent nodes, sorted; empty except on the leader.
-    package var absentClaims: [(claim: ContainerID, node: NodeID, since: Instant)] {
+    package var absentClaims: [(claim: ContainerID, birth: BirthDot, node: NodeID, since: Instant)]
+    {
         guard isLeader else { return [] }
         return absences.begun.sorted { $0.key < $1.key }.flatMap { node, absence in
             (log.table.waiting[node] ?? []).sorted().compactMap { task in
                 guard case .held(let claim)? = log.table.entries[task] else { return nil }
-                return (ContainerID(task: task, token: claim.token), node, absence.start)
+                return (
+                    ContainerID(task: task, token: claim.token), claim.birth, node, absence.start
+                )
             }
         }
     }

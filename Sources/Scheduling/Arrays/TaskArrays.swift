@@ -228,6 +228,13 @@ package struct TaskArrays: Sendable {
             ?? index.offers[task].flatMap { table.record($0.array)?.queuedChunk($0.number) }
     }
 
+    /// A synthesized record for the chunk with this dot, even if this node does not offer it.
+    func chunk(born birth: BirthDot, _ table: TaskTable) -> TaskRecord? {
+        let number = max(Int(clamping: birth.sequence) - 1, 0)
+        let array = index.open.first { tracked[$0]?.names.birth(ofChunk: number) == birth }
+        return array.flatMap { table.record($0)?.queuedChunk(number) }
+    }
+
     /// The task ID that clients see: a chunk's array, or else the task itself.
     package func owner(of task: TaskID) -> TaskID {
         (index.offers[task] ?? index.rows[task])?.array ?? task

@@ -39,11 +39,11 @@ package struct Patience {
         _ lock: LockNode, _ arrays: TaskArrays, _ holders: HolderIndex, mutation: NodeMutation?,
         at now: Instant
     ) -> [Action] {
-        let due = lock.absentClaims.lazy.filter { claim, node, since in
+        let due = lock.absentClaims.lazy.filter { claim, birth, node, since in
             // Ask `arrays`: the table lacks a chunk's record until its holder's attempt arrives.
-            guard let record = arrays.candidate(claim.task, table), isDroppable(record.spec) else {
-                return false
-            }
+            guard let record = table.record(claim.task) ?? arrays.chunk(born: birth, table),
+                isDroppable(record.spec)
+            else { return false }
             if arrays.isCanceled(record) || mutation.isOn(.hasNoPatience) { return true }
             let length = length(of: record, claim.token, on: node, absentSince: since)
             guard let length, since + length <= now else { return false }
