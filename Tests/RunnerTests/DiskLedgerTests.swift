@@ -70,6 +70,15 @@ import Testing
         #expect(play([[260, 1_740, 0]], on: &ledger) == 0)
     }
 
+    /// The first task has saved 700 MiB beside its checkpoint before, and does so again.
+    @Test(arguments: [([250, 1_400, 950], 1), ([250, 1_600, 750], 0)] as [([UInt64], Int)])
+    func `the last resort also stops the task whose growth lasts`(state: [UInt64], culprit: Int) {
+        var ledger = ledger
+        ledger.expectsRoom = true
+        let before: [[UInt64]] = [[1_900, 700, 0], [1_200, 1_400, 0], [1_300, 700, 600]]
+        #expect(play(before + [state], on: &ledger) == culprit)
+    }
+
     /// Each row has the sizes of the files from the oldest on, the free space, and which ones go.
     @Test(
         arguments: [

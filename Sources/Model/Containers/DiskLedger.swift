@@ -65,8 +65,7 @@ package struct DiskLedger: Sendable {
         _ uses: [ContainerID: UInt64], unfinished: Set<ContainerID> = [], before: UInt64,
         after: UInt64
     ) {
-        let isPassing =
-            before < limit && before + regrowth(in: uses, free: before).values.reduce(0, +) >= limit
+        let isPassing = before < limit && lastingFree(before, uses: uses) >= limit
         passingFree = isPassing ? before : nil
         notePeaks(of: uses, unfinished: unfinished)
         guard !isPassing else { return }
@@ -105,14 +104,16 @@ package struct DiskLedger: Sendable {
 
     /// Returns the container to stop for filling the disk, if any, given each one's disk use.
     package func culprit(free: UInt64, uses: [ContainerID: UInt64]) -> ContainerID? {
-        let regrowth = regrowth(in: uses, free: free)
-        let free = regrowth.values.reduce(free, +)
-        guard free < limit else { return nil }
-        let growths = uses.map {
-            (amount: $1.less((last.uses[$0] ?? 0) + (regrowth[$0] ?? 0)), id: $0)
-        }
+        let lastingFree = lastingFree(free, uses: uses)
+        guard lastingFree < limit else { return nil }
+        let drop = last.free - lastingFree
+        let whole = uses.map { (amount: $1.less(last.uses[$0] ?? 0), id: $0) }
+        let lasting = whole.map { (amount: $0 - regrowth(of: $1, in: uses), id: $1) }
+        let counted = free < lastResort ? whole : lasting
+        // Even as a last resort, lasting growth is blamed first, unless it is a small part of the drop.
+        let growths = lasting.contains { $0.amount >= max(step, drop / 4) } ? lasting : counted
         let ranked = mutation.isOn(.stopsLargestTask) ? uses.map { (amount: $1, id: $0) } : growths
-        guard growths.reduce(0, { $0 + $1.amount }) >= (last.free - free) / 2,
+        guard counted.reduce(0, { $0 + $1.amount }) >= drop / 2,
             let first = ranked.max(by: <), uses[first.id] ?? 0 >= significant
         else { return nil }
         // Far from the threshold, a task may write a quarter of the free space unmeasured, and stop.
@@ -140,16 +141,16 @@ package struct DiskLedger: Sendable {
     /// The free space below which nothing is waited for.
     private var lastResort: UInt64 { max(reserve, threshold / 4) }
 
-    /// The growth that only takes each task back to an earlier peak, and so is likely to pass.
+    /// The growth that only takes a task back to an earlier peak, and so is likely to pass.
     ///
     /// A program that saves a checkpoint beside the old one, and renames it, grows like that.
-    private func regrowth(in uses: [ContainerID: UInt64], free: UInt64) -> [ContainerID: UInt64] {
-        guard free >= lastResort else { return [:] }
-        var regrowth: [ContainerID: UInt64] = [:]
-        for (id, use) in uses {
-            regrowth[id] = min(use, peaks[id]?.passed ?? 0).less(last.uses[id] ?? 0)
-        }
-        return regrowth
+    private func regrowth(of id: ContainerID, in uses: [ContainerID: UInt64]) -> UInt64 {
+        min(uses[id] ?? 0, peaks[id]?.passed ?? 0).less(last.uses[id] ?? 0)
+    }
+
+    /// The free space once all regrowth has passed, if there is room to wait for that.
+    private func lastingFree(_ free: UInt64, uses: [ContainerID: UInt64]) -> UInt64 {
+        free < lastResort ? free : uses.keys.reduce(free) { $0 + regrowth(of: $1, in: uses) }
     }
 
     private mutating func notePeaks(of uses: [ContainerID: UInt64], unfinished: Set<ContainerID>) {
