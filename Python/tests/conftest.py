@@ -112,6 +112,7 @@ def daemon(pytestconfig, tmp_path_factory):
         with pytest.MonkeyPatch.context() as patch:
             patch.setenv("MAGPIE_NODE", f"unix:{daemon.data}/api.sock")
             patch.setenv("XDG_CACHE_HOME", f"{folder}/cache")
+            patch.setenv("XDG_STATE_HOME", f"{folder}/state")
             yield daemon
     finally:
         daemon.stop()

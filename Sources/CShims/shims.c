@@ -381,6 +381,20 @@ int magpie_set_status(int descriptor, int64_t user, int64_t group, uint32_t mode
 
 int magpie_sync_filesystem(int descriptor) { return syncfs(descriptor); }
 
+int magpie_copy_acl(int from, int to) {
+    static const char name[] = "system.posix_acl_access";
+    ssize_t size = fgetxattr(from, name, NULL, 0);
+    if (size <= 0) {
+        // The new file may have inherited its folder's default ACL.
+        return errno == ENODATA && fgetxattr(to, name, NULL, 0) > 0 ? fremovexattr(to, name) : 0;
+    }
+    char value[size];
+    struct stat status;
+    size = fgetxattr(from, name, value, size);
+    if (size < 0 || fstat(to, &status) != 0 || fsetxattr(to, name, value, size, 0) != 0) return -1;
+    return fchmod(to, status.st_mode & 07777);
+}
+
 int magpie_rename_new(int directory, const char *from, const char *to) {
     if (renameat2(directory, from, directory, to, RENAME_NOREPLACE) == 0) return 0;
     if (errno != EINVAL && errno != ENOSYS) return -1;

@@ -99,6 +99,7 @@ import Testing
         "FileTrees/BlobBatch": "FileTrees.TreeBlob",
         "FileTrees/ManifestPage": "FileTrees.ManifestPage",
         "FileTrees/SavedManifest": "FileTrees.TreeManifest",
+        "FileTrees/JournalFile": "FileTrees.JournalFile",
         "FileTrees/StampFile": "FileTrees.StampFrame",
         "FileTrees/StampFrame": "FileTrees.StampFrame",
         "FileTrees/TreeManifest": "FileTrees.TreeManifest",

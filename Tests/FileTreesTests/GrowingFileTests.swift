@@ -10,7 +10,7 @@ import TreeFixtures
     private let scratch: Scratch
     private let blobs = MemoryBlobs()
     private let origins = FileOrigins()
-    private let interim: InterimFiles
+    private let journal = ChangeJournal()
 
     /// Counts the bytes that are read from a store.
     private final class Meter: BlobSource {
@@ -27,7 +27,7 @@ import TreeFixtures
     }
 
     init() throws {
-        (scratch, interim) = (try Scratch(), InterimFiles(origins))
+        scratch = try Scratch()
         try scratch.shell("mkdir task home")
         try scratch.write(noise(6 << 20, seed: 1), to: "task/log")
         try round("true")
@@ -47,12 +47,19 @@ import TreeFixtures
             [PackSource(path: "\(scratch.path)/task")], into: blobs, options: options
         ).tree
         var merge = MergeOptions()
-        (merge.origins, merge.author) = (origins, "task")
+        (merge.origins, merge.lineage.author) = (origins, "task")
         let source = Meter(blobs)
-        try interim.merge(
-            TreeManifest(root: tree.digest, from: source), from: source,
-            into: "\(scratch.path)/home", of: 0,
-            attempt: "1", options: merge)
+        merge.journal = journal
+        // A client fetches a round's manifest once.
+        _ = MergeRound.begin(
+            &merge, try FileListing(tree.digest, from: blobs), into: scratch["home"],
+            postpone: { _ in }, isWanted: { _ in true })
+        try FileAppender.extend(
+            TreeManifest(root: tree.digest, from: source), from: source, in: scratch["home"],
+            options: &merge)
+        if merge.round?.due.isEmpty == false {
+            try TreeUnpacker.merge(tree.digest, from: source, into: scratch["home"], options: merge)
+        }
         try scratch.shell("cmp task/log home/log")
         return (packed, source.sizeBytes)
     }

@@ -68,7 +68,7 @@ import Testing
         }
         #expect(try trip.files == "a=3 b=edit b.task=3")
         try trip.task("echo other > a; rm b")
-        try trip.fetch { $0.author = "a task that ran at the same time" }
+        try trip.fetch { $0.lineage.author = "a task that ran at the same time" }
         #expect(try [trip.files, trip.kept] == ["a=3 a.task=other b=edit b.task=3", ""])
     }
 

@@ -50,7 +50,7 @@ import Testing
         try scratch.shell("cd here; \(meanwhile)")
         var conflicts: [MergeConflict] = []
         try merge {
-            ($0.unchangedSinceNanoseconds, $0.force) = (since, force)
+            ($0.lineage.submittedNanoseconds, $0.force) = (since, force)
             $0.conflict = { conflicts.append($0) }
         }
         #expect(
@@ -103,7 +103,7 @@ import Testing
         let left = try scratch.summary("here")
         #expect(code == .canceled && left.wholeMatch(of: /\.magpie-\w+\.tmp= f=old/) != nil)
         let result = try merge {
-            $0.unchangedSinceNanoseconds = since
+            $0.lineage.submittedNanoseconds = since
             $0.progress = {
                 if $0.sizeBytes == 9_000_000 { _ = try? scratch.shell("echo me > here/f") }
             }

@@ -55,7 +55,7 @@ final class RoundTrip {
     /// With the `history` of earlier merges, it also deletes the files that the task has removed
     /// since. It then fetches only newer changes, unless `isWhole` is set.
     func fetch(
-        after history: MergeHistory? = nil, isWhole: Bool = false,
+        after history: ChangeJournal? = nil, isWhole: Bool = false,
         _ adjust: (inout MergeOptions) throws -> Void = { _ in }
     ) throws {
         // Wait a clock tick: if a file is written and downloaded within one tick, the merge does
@@ -66,7 +66,7 @@ final class RoundTrip {
         }
         var options = MergeOptions()
         options.origins = FileOrigins(upload: sent, ledgerFolder: scratch["ledger"])
-        (options.unchangedSinceNanoseconds, options.author) = (since, "task \(number)")
+        (options.lineage.submittedNanoseconds, options.lineage.author) = (since, "task \(number)")
         options.editNanoseconds = options.origins.firstEdit(in: scratch["here"])?.nanoseconds
         options.isNamedLink = { [namedLinks] in
             namedLinks.map { "/here/\($0)" }.contains(where: $0.hasSuffix)
@@ -82,22 +82,48 @@ final class RoundTrip {
             case .companions(let others, let path, _): lines.append("moved \(others) with \(path)")
             case .unfollowed(let path, _): lines.append("unfollowed \(path)")
             case .outdated(let path): lines.append("outdated \(path)")
+            case .unkept(let path, _): lines.append("unkept \(path)")
             case .backdated: lines.append("backdated")
             case .partial(let path): lines.append("partial \(path)")
             }
         }
-        let changes = try history?.changes(
-            in: TreeManifest(root: outputs.tree.digest, from: store.blobs), from: store.blobs,
-            isWanted: { _ in true }, isDue: { _ in isWhole })
-        options.history = history
-        options.isExcluded = { changes?.paths.contains($0) == false }
+        options.journal = history ?? newJournal()
+        options.journal.note = options.note
+        let listing = try FileListing(outputs.tree.digest, from: store.blobs)
+        if history != nil {
+            _ = MergeRound.begin(
+                &options, listing, into: scratch["here"], isWanted: { _ in true },
+                isDue: { _ in isWhole })
+        }
         try adjust(&options)
         defer { notes = lines.map { $0.replacing(scratch["here/"], with: "") } }
-        try TreeUnpacker.merge(
-            outputs.tree.digest, from: store.blobs, into: scratch["here"], options: options)
-        for path in changes?.gone ?? [] {
-            try history?.withdraw(path, from: scratch["here"], keeps: true, options)
+        defer { options.journal.sync() }
+        try options.journal.locked {
+            try FileAppender.extend(
+                TreeManifest(root: outputs.tree.digest, from: store.blobs), from: store.blobs,
+                in: scratch["here"], options: &options)
+            try TreeUnpacker.merge(
+                outputs.tree.digest, from: store.blobs, into: scratch["here"], options: options)
+            try MergeRound.withdraw(missingFrom: listing, options, comparesModes: false) { _ in true
+            }
         }
+    }
+
+    var journals: JournalFolder { JournalFolder(at: scratch["journal"]) }
+
+    func newJournal() -> ChangeJournal {
+        var header = JournalHeader()
+        header.root = Files.realPath(scratch["here"])
+        return ChangeJournal(in: journals, header)
+    }
+
+    /// Takes the latest download back, and returns each path's outcome.
+    @discardableResult
+    func undo() -> [String] {
+        journals.files().prefix(1).flatMap {
+            Undo($0, in: journals, FileOrigins(ledgerFolder: scratch["ledger"]), isDryRun: false)
+                .outcomes
+        }.map { "\($1) \($0.dropFirst(Files.realPath(scratch["here"]).count + 1))" }
     }
 
     /// Uploads the user's folder, runs `script` as the task, and merges its outputs back.

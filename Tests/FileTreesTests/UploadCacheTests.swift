@@ -89,7 +89,7 @@ import TreeFixtures
         var options = MergeOptions()
         options.cache = cache
         options.origins = FileOrigins(upload: cache)
-        options.unchangedSinceNanoseconds = scratch.settle()
+        options.lineage.submittedNanoseconds = scratch.settle()
         let outputs = try store.pack(scratch["task"]).tree.digest
         let result = try TreeUnpacker.merge(
             outputs, from: store, into: scratch["in"], options: options)
@@ -99,7 +99,7 @@ import TreeFixtures
         // Set the cutoff so that no file looks edited by its timestamp. The merge must still detect
         // the edit through the upload cache.
         try scratch.shell("echo mine > in/1.c")
-        options.unchangedSinceNanoseconds = .max
+        options.lineage.submittedNanoseconds = .max
         try TreeUnpacker.merge(outputs, from: store, into: scratch["in"], options: options)
         #expect(try scratch.shell("cat in/1.c; cmp in/1.c.task task/1.c") == "mine\n")
     }

@@ -100,10 +100,12 @@ import TreeFixtures
             }
             return number == 1 ? .end : .bytes(bytes)
         } _: { _, connection in
-            code = await FileReturn(
-                api: BlobAPI(connection), isWanted: isWanted, patterns: patterns,
-                destination: .init(path: folder.path, records: { nil }), catchesSignals: false
-            ).run(for: task)
+            code = await LocalUser.$current.withValue(LocalUser(variables: [:])) {
+                await FileReturn(
+                    api: BlobAPI(connection), isWanted: isWanted, patterns: patterns,
+                    destination: .init(path: folder.path), catchesSignals: false
+                ).run(for: task)
+            }
         }
         let (kept, files) = (
             folder.files.filter(Self.isKept), folder.files.filter { !Self.isKept($0) }
@@ -140,7 +142,8 @@ import TreeFixtures
         let folder = try ScratchFolder()
         if selection.entryCount > 0 {
             try TreeUnpacker.merge(
-                tree.digest, from: blobs, into: folder.path, options: selection.mergeOptions)
+                tree.digest, from: blobs, into: folder.path,
+                options: selection.narrowing(MergeOptions()))
         }
         #expect(folder.files.keys.sorted().joined(separator: " ") == expected)
         #expect(selection.fileCount == folder.files.count)

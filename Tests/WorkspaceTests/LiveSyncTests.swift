@@ -61,8 +61,9 @@ import TreeFixtures
             let bytes = digest.flatMap { digest in trees.compactMap { $0.1[digest] }.first }
             return try bytes.map { .bytes($0) } ?? FakeNode.refusal(404, "not_found")
         } _: { _, connection in
-            let files = LiveSyncFiles(
-                of: Self.id, in: home.path, patterns: [], namedFolders: [], records: nil)
+            let files = LocalUser.$current.withValue(LocalUser(variables: [:])) {
+                LiveSyncFiles(of: Self.task, into: .init(path: home.path), patterns: [])
+            }
             let ending = FileReturn(
                 api: BlobAPI(connection), isWanted: true, patterns: [],
                 destination: .init(path: home.path), catchesSignals: false)

@@ -100,9 +100,11 @@ struct RequestCountTests {
             array.array = ArrayProgressView(members: count, chunks: count, counts: [:])
             let results = try await TaskResults(
                 of: array, .init(runPatterns: []), BlobAPI(connection))
-            let download = Download(
-                .all(patterns: []), of: array, for: .copy(force: false),
-                into: .init(path: copy.path), BlobAPI(connection))
+            let download = LocalUser.$current.withValue(LocalUser(variables: [:])) {
+                Download(
+                    .all(patterns: []), of: array, into: .init(path: copy.path), BlobAPI(connection)
+                )
+            }
             try await download.finishing { try await results.forEachBatch(download.merge) }
             #expect(node.requests.count { !$0.path.hasSuffix("/fetched") } == 4)
         }

@@ -148,6 +148,9 @@ int magpie_set_status(int descriptor, int64_t user, int64_t group, uint32_t mode
 /// Calls syncfs on the file system of an open file; 0, or -1 and errno.
 int magpie_sync_filesystem(int descriptor);
 
+/// Gives a file the access ACL of another, or none if that has none, and keeps its mode; 0, or -1 and errno.
+int magpie_copy_acl(int from, int to);
+
 /// Renames within a directory unless the new name exists (EEXIST); 0, or -1 and errno.
 int magpie_rename_new(int directory, const char *from, const char *to);
 

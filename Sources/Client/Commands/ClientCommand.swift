@@ -38,7 +38,8 @@ struct ClientCommand: AsyncParsableCommand {
                 name: "Daily",
                 subcommands: [
                     InitCommand.self, RunCommand.self, ListCommand.self, StatusCommand.self,
-                    LogsCommand.self, CopyCommand.self, CompareCommand.self, WaitCommand.self,
+                    LogsCommand.self, CopyCommand.self, UndoCommand.self, CompareCommand.self,
+                    WaitCommand.self,
                     CancelCommand.self,
                 ]),
             CommandGroup(

@@ -2,53 +2,52 @@ import Glibc
 
 /// Extends downloaded files in place, so that programs that have them open see them grow.
 ///
-/// A file qualifies only if this run downloaded it, it is unchanged and has one hard link, and its
-/// content is a prefix of the new version.
+/// A file qualifies only if it has one hard link, its content is a prefix of the new version, and this
+/// task has brought it. In a round of `--follow`, any file that the merge would replace qualifies.
 package struct FileAppender {
     private var reader: ItemReader
     private let options: MergeOptions
+    private let destination: MergeDestination
 
-    init(_ source: any BlobSource, options: MergeOptions) {
-        (reader, self.options) = (ItemReader(source), options)
-    }
+    /// The size limit for extending a file that this task has not brought.
+    private static let foreignSizeBytesMax: UInt64 = 1 << 30
 
     /// Extends each local file of which the tree has a longer version, so that the following merge
-    /// finds the two identical and need not replace the file.
+    /// need not replace it.
     package static func extend(
         _ manifest: TreeManifest, from source: some BlobSource, in path: String,
-        options: MergeOptions
+        options: inout MergeOptions
     ) throws {
-        let destination = MergeDestination(path, options: options)
         var (grown, extents) = ([FileListing.Item](), [Extent]())
-        var appender = FileAppender(source, options: options)
+        var appender = FileAppender(
+            reader: ItemReader(source), options: options,
+            destination: MergeDestination(path, options: options))
         defer { options.origins.save() }
         try manifest.forEachEntry(from: source) {
             extents.append($0)
         } entry: { entry in
-            defer { extents = [] }
-            guard entry.kind == .file, options.subpath.contains(entry.path),
-                options.marks.isMade(entry.path), !options.isExcluded(entry.path),
-                appender.shorterVersion(of: entry, at: destination.localPath(ofFile: entry.path))
-                    != nil
-            else { return }
-            grown.append(FileListing.Item(entry: entry, extents: extents))
+            if appender.shorterVersion(of: entry) != nil {
+                grown.append(FileListing.Item(entry: entry, extents: extents))
+            }
+            extents = []
         }
-        for item in grown {
-            _ = try appender.extend(destination.localPath(ofFile: item.entry.path), to: item)
-        }
+        let extended = try grown.filter { try appender.extend(to: $0) }.map(\.entry.path)
+        guard var round = options.round, round.postpone != nil else { return }
+        for path in extended { options.noteMerged(path) }
+        round.narrow(&options, without: extended)
     }
 
-    /// Appends the missing tail of `item` to the local file at `path`, and returns whether that
-    /// succeeded.
-    ///
-    /// `known` lists the extents that the file is known to start with.
-    mutating func extend(_ path: [UInt8], to item: FileListing.Item, known: [Extent] = []) throws
-        -> Bool
-    {
-        guard var status = shorterVersion(of: item.entry, at: path),
-            let file = Descriptor.workingDirectory.open(FileName(path), O_RDWR | O_NOFOLLOW),
+    /// Appends the missing tail of `item` to its local file, and returns whether that succeeded.
+    private mutating func extend(to item: FileListing.Item) throws -> Bool {
+        guard var (status, facts) = shorterVersion(of: item.entry),
+            let local = try? LocalFile(at: destination.localPath(ofFile: item.entry.path)),
+            facts.origin.isThisTask
+                || CompanionSet(around: local.name, in: local.folder.file) == nil,
+            let file = local.folder.file.open(FileName(local.name), O_RDWR | O_NOFOLLOW),
             file.rawStatus?.st_nlink == 1, file.status == status
         else { return false }
+        let isFromRound = options.journal.entry(leaving: status)?.round != nil
+        let known = isFromRound ? options.offer(at: item.entry.path)?.item?.extents ?? [] : []
         let knownCount = zip(known, item.extents).prefix { $0 == $1 }.count
         var offset: UInt64 = 0
         for (position, extent) in item.extents.enumerated() {
@@ -65,20 +64,54 @@ package struct FileAppender {
                 return false
             }
             guard presentCount < bytes.count else { continue }
-            status = try append(bytes[presentCount...], to: file, status, item.entry, path)
+            let change = try begin(local, being: status, facts, item.entry)
+            status = try append(bytes[presentCount...], to: file, status, item.entry, change)
+            facts.origin = .thisAttempt
         }
         return true
     }
 
     /// The local file's status if data may be appended to it; always `nil` for a database journal.
-    private func shorterVersion(of entry: TreeEntry, at path: [UInt8]) -> FileStatus? {
-        guard let status = Descriptor.workingDirectory.status(of: FileName(path)),
-            status.kind == .file, status.sizeBytes < entry.sizeBytes, !entry.path.isJournal,
-            [options.author, options.group ?? options.author].contains(where: {
-                options.origins.wasDownloaded(status, by: $0)
+    private func shorterVersion(of entry: TreeEntry) -> (FileStatus, MergeRule.Facts)? {
+        let path = entry.path
+        guard entry.kind == .file, options.subpath.contains(path), options.marks.isMade(path),
+            !options.isExcluded(path),
+            let local = Descriptor.workingDirectory.status(
+                of: FileName(destination.localPath(ofFile: path))),
+            local.kind == .file, local.sizeBytes < entry.sizeBytes, !path.isJournal
+        else { return nil }
+        let facts = options.facts(about: local)
+        if facts.origin.isThisTask {
+            return options.origins.wasDownloaded(local) ? (local, facts) : nil
+        }
+        let folders = sequence(first: path.parent, next: \.parent).prefix {
+            !$0.contains(options.subpath)
+        }
+        guard options.round?.postpone != nil, local.sizeBytes <= Self.foreignSizeBytesMax,
+            options.action(for: facts).writes,
+            folders.allSatisfy({
+                LocalOnlyFolder(at: destination.localPath(below: $0), origins: options.origins)
+                    == nil
             })
         else { return nil }
-        return status
+        return (local, facts)
+    }
+
+    /// Keeps a file's length and checksum, or a copy if a merge would back the file up.
+    private func begin(
+        _ file: LocalFile, being local: FileStatus, _ facts: MergeRule.Facts, _ entry: TreeEntry
+    ) throws -> JournalEntry {
+        var change = options.journal.draft(file, being: local)
+        if change.previous == nil
+            || !facts.origin.isThisTask && options.action(for: facts) == .backUpAndWrite
+        {
+            let folder = try options.journal.backUp(
+                file, at: destination.backup(of: entry.path), copies: true, for: &change)
+            options.note(.replaced(file.path, keptIn: folder))
+        } else if change.version == .inPlace, change.checksum == nil {
+            change.checksum = try file.checksum(sizeBytes: local.sizeBytes)
+        }
+        return change
     }
 
     private func has(_ extent: Extent, _ file: Descriptor, at offset: UInt64) -> Bool {
@@ -92,20 +125,25 @@ package struct FileAppender {
     /// after an interruption.
     private func append(
         _ bytes: ArraySlice<UInt8>, to file: Descriptor, _ before: FileStatus, _ entry: TreeEntry,
-        _ path: [UInt8]
+        _ change: JournalEntry
     ) throws(FileTreeError) -> FileStatus {
+        var planned = before
+        planned.sizeBytes += UInt64(bytes.count)
+        // Keep the mtime in the past: `DownloadLedger` rejects a file whose mtime equals its ctime.
+        planned.modifiedNanoseconds = min(entry.modifiedNanoseconds, FileClock.now - 1)
+        options.journal.record(change, leaving: planned, round: options.mark(for: entry))
         var failure: FileTreeError?
         if lseek(file.number, off_t(before.sizeBytes), SEEK_SET) < 0
             || !file.writeSparsely(bytes, at: before.sizeBytes)
         {
-            failure = .system("write", String(decoding: path, as: UTF8.self))
+            failure = .system("write", "/\(change.path)")
         }
-        // Keep the mtime in the past: `DownloadLedger` rejects a file whose mtime equals its ctime.
-        futimens(
-            file.number,
-            FileClock.times(modified: min(entry.modifiedNanoseconds, FileClock.now - 1)))
+        futimens(file.number, FileClock.times(modified: planned.modifiedNanoseconds))
         let after = file.status ?? before
-        options.origins.recordDownload(after, by: options.author)
+        if !after.isSameFile(as: planned) {
+            options.journal.record(change, leaving: after, round: options.mark(for: entry))
+        }
+        options.origins.recordDownload(after, by: options.lineage)
         if let failure { throw failure }
         return after
     }

@@ -20,11 +20,6 @@ package final class FolderComparison {
         package var leftovers: [TreePath] = []
     }
 
-    /// Keeps backups of the files that merges replaced or deleted.
-    package let replaced = ReplacedFiles()
-    /// Whether an input was uploaded from the same relative path in the local folder.
-    package var wasSentInPlace: (TreePath) -> Bool = { _ in false }
-
     /// The most entries examined in the search for files left by older downloads.
     private static let searchedCountMax = 200_000
     /// The magic numbers of ELF files and `ar` archives.
@@ -32,6 +27,7 @@ package final class FolderComparison {
 
     private let folder: String
     private let origins: FileOrigins
+    private let journal: ChangeJournal
     private let downloads: DownloadGlobs?
     /// Whether the whole folder was sent (except ignored files), and the upload is on record.
     private let isWhole: Bool
@@ -54,15 +50,17 @@ package final class FolderComparison {
     /// - Parameters:
     ///   - folder: The local folder that stands for `/work`.
     ///   - origins: What the run was sent.
+    ///   - journal: The download's journal.
     ///   - downloads: Its patterns, if it has any; what they do not match is not compared.
     ///   - isWhole: Whether all of the folder was sent, but for what is ignored.
-    ///   - deletes: Whether deleted files move to `replaced`, if they are as they were sent.
+    ///   - deletes: Whether deleted files move to `.magpie/replaced`, if they are as they were sent.
     ///   - nanoseconds: When the run began, since 1970.
     package init(
-        of folder: String, _ origins: FileOrigins, downloads: DownloadGlobs?, isWhole: Bool,
+        of folder: String, _ origins: FileOrigins, _ journal: ChangeJournal,
+        downloads: DownloadGlobs?, isWhole: Bool,
         deletes: Bool, since nanoseconds: Int64
     ) {
-        (self.deletes, startNanoseconds) = (deletes, nanoseconds)
+        (self.deletes, self.journal, startNanoseconds) = (deletes, journal, nanoseconds)
         (self.folder, self.origins, self.downloads) = (folder, origins, downloads)
         self.isWhole = isWhole && origins.knowsUpload
     }
@@ -84,7 +82,7 @@ package final class FolderComparison {
             guard !liesInUncopiedRepository(path) else { continue }
             if let parent = OutputFolder.parent(of: path, in: folder) {
                 findings.staying += try remove(path, in: parent)
-            } else if MergeHistory.exists(path, in: folder), isCovered(path, isFolder: true) {
+            } else if path.exists(in: folder), isCovered(path, isFolder: true) {
                 findings.staying.append(path)
             }
         }
@@ -119,27 +117,6 @@ package final class FolderComparison {
         unsent.insert(top)
     }
 
-    /// The inputs that the task left unchanged but the user has since deleted locally, plus the
-    /// folders that contain nothing else.
-    func removedHere(_ marks: OutputMarks, in manifest: TreeManifest, from source: some BlobSource)
-        throws -> Set<TreePath>
-    {
-        var gone = OutputMarks()
-        gone.unchanged = marks.unchanged.filter {
-            wasSentInPlace($0)
-                && OutputFolder.parent(of: $0, in: folder)?.file.status(of: FileName($0.name))
-                    == nil
-        }
-        var paths = gone.unchangedWithFolders
-        guard !paths.isEmpty else { return [] }
-        try manifest.forEachEntry(from: source) { entry in
-            guard !paths.contains(entry.path) else { return }
-            var above = entry.path.parent
-            while paths.remove(above) != nil { above = above.parent }
-        }
-        return paths
-    }
-
     /// Removes a local input folder that the task replaced with a file or link, if deletion is
     /// allowed.
     func clearFolder(at path: TreePath, for parent: OutputFolder) throws(FileTreeError) {
@@ -152,7 +129,7 @@ package final class FolderComparison {
         let inner = OutputFolder(file: file, path: path, localPath: outer.localPath(of: path.name))
         // If a child can't be removed, the merge reports a conflict.
         for child in Self.content(of: file, at: path).sorted() { _ = try remove(child, in: inner) }
-        unlinkat(outer.descriptor, name.text, AT_REMOVEDIR)
+        journal.removeFolder(LocalFile(path.name, in: outer))
     }
 
     // MARK: Deletions
@@ -171,8 +148,10 @@ package final class FolderComparison {
         guard status.kind == .folder else {
             guard !isWritten, !belongsToStayingFile(path, in: parent) else { return [] }
             guard deletes, wasSent(status), !isSetNeeded(around: path, in: parent),
-                let place = try replaced.move(
-                    path.name, being: status, in: parent, as: path.names, below: folder)
+                let place = try journal.remove(
+                    LocalFile(path.name, in: parent), being: status,
+                    to: .init(folder: folder, names: path.names)
+                ).folder
             else { return [path] }
             (findings.place, movedFiles[status.inode]) = (place, status)
             findings.moved.append(path)
@@ -188,7 +167,7 @@ package final class FolderComparison {
             staying += try remove(child, in: inner)
         }
         guard isGone else { return staying }
-        return unlinkat(parent.descriptor, name.text, AT_REMOVEDIR) == 0 ? [] : [path]
+        return journal.removeFolder(LocalFile(path.name, in: parent)) ? [] : [path]
     }
 
     /// Whether a path must be kept because it lies in a `.git` that was not downloaded.
@@ -224,7 +203,6 @@ package final class FolderComparison {
     private func wasSent(_ status: FileStatus) -> Bool {
         var movedLink = movedFiles[status.inode]
         movedLink?.changedNanoseconds = status.changedNanoseconds
-        // An uploaded file that live sync replaced and then restored also counts as sent.
         return movedLink == status || origins.wasSent(status)
             || origins.wasDownloaded(status, by: FileOrigins.uploadAuthor)
     }
@@ -253,7 +231,7 @@ package final class FolderComparison {
 
     /// Whether a folder has a `CACHEDIR.TAG`; caches do not affect a program's results.
     private func isCache(_ path: TreePath) -> Bool {
-        MergeHistory.exists(path.appending(ArraySlice("CACHEDIR.TAG".utf8)), in: folder)
+        path.appending(ArraySlice("CACHEDIR.TAG".utf8)).exists(in: folder)
     }
 
     private static func content(of folder: Descriptor, at path: TreePath) -> [TreePath] {

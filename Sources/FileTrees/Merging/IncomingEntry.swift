@@ -2,17 +2,35 @@ import Model
 
 /// A file or link that a merge has written under a temporary name.
 struct IncomingEntry {
+    /// Identifies a file's or link's content by digest, since its extents can differ between trees.
+    struct Content: Equatable {
+        let digest: BlobDigest
+        let sizeBytes: UInt64
+        let mode: UInt32
+
+        /// Whether a local file has this content, whatever its times.
+        func isIn(_ file: LocalFile, being local: FileStatus) -> Bool {
+            guard local.kind == .file, local.sizeBytes == sizeBytes else { return false }
+            var hasher = BlobHasher()
+            try? file.read(sizeBytes: sizeBytes) { hasher.update(Array($0)) }
+            return hasher.digest() == digest
+        }
+    }
+
     let new: NewEntry
     /// The entry's final name.
     let name: [UInt8]
     /// The mode and owner to set; `nil` if the umask already gives the right mode.
     let access: LocalAccess?
-    /// Hashes the file's content or the link's target, if the merge updates a `MergeHistory`.
+    /// Hashes the file's content or the link's target, in a round that makes conflict copies.
     var hasher: BlobHasher?
     /// The conflict to report if a local entry of another kind already has this entry's name.
     let obstacle: MergeConflict.Reason
 
-    var content: MergeHistory.Content? {
+    /// The local file that has, or will get, the entry's name.
+    var target: LocalFile { LocalFile(name, in: new.folder) }
+
+    var content: Content? {
         hasher.map {
             .init(digest: $0.digest(), sizeBytes: new.sizeBytes, mode: new.entry.mode)
         }

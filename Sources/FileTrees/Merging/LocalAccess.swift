@@ -32,6 +32,12 @@ struct LocalAccess {
         }
     }
 
+    /// The mode and owner of an existing file, for its copy.
+    init?(of file: LocalFile) {
+        guard let raw = file.folder.file.rawStatus(of: FileName(file.name)) else { return nil }
+        (mode, owner) = (FileStatus(raw).mode, FileOwner(user: raw.st_uid, group: raw.st_gid))
+    }
+
     /// The mode to create a file with, before the kernel applies the umask or default ACL.
     static func creationMode(for mode: mode_t) -> mode_t {
         usualModes.contains(mode) ? mode | 0o022 : mode

@@ -11,12 +11,12 @@ struct MergeDestination {
     private var name: [UInt8]
     /// The local folder into which the downloaded folder's contents are written.
     private let contentPath: [UInt8]
-    private let separateFolders: [TreePath]
-    private let suffix: [UInt8]
+    private let separateFolders: [TreePath: String]
+    private let backups: (folder: String, names: [String])?
 
     init(_ path: String, options: MergeOptions) {
         (self.path, subpath) = (path, options.subpath)
-        (separateFolders, suffix) = (options.separateFolders, Array(options.conflictSuffix.utf8))
+        (separateFolders, backups) = (options.separateFolders, options.backups)
         let bytes = Array(path.utf8)
         let start = bytes.lastIndex(of: .slash).map { $0 + 1 } ?? 0
         let kind = Descriptor.workingDirectory.status(of: FileName(path), follows: true)?.kind
@@ -38,7 +38,7 @@ struct MergeDestination {
     /// The local name of an entry.
     func name(of entry: TreePath) -> [UInt8] {
         guard !isTop(entry) else { return name + entry.bytes.dropFirst(subpath.bytes.count) }
-        return separateFolders.contains(entry) ? entry.name + suffix : entry.name
+        return separateFolders[entry].map { entry.name + $0.utf8 } ?? entry.name
     }
 
     /// An entry's path components relative to `folder`.
@@ -58,13 +58,24 @@ struct MergeDestination {
             ? Self.joined(Array(folder.utf8), name(of: entry)[...]) : localPath(below: entry)
     }
 
+    /// Where the old version of an entry's local file is backed up.
+    func backup(of entry: TreePath) -> ReplacedFiles.Place {
+        let above = backups?.names.map { ArraySlice($0.utf8) } ?? []
+        return ReplacedFiles.Place(
+            folder: backups?.folder ?? folder, names: above + names(of: entry))
+    }
+
     /// Opens the folder, creating it and its parents if needed.
-    func open() throws(FileTreeError) -> OutputFolder {
+    func open(_ journal: ChangeJournal) throws(FileTreeError) -> OutputFolder {
         let bytes = Array(folder.utf8) + [.slash]
         for end in bytes.indices.dropFirst() where bytes[end] == .slash {
             let path = FileName(bytes[..<end])
-            guard access(path.text, F_OK) == 0 || mkdir(path.text, 0o777) == 0 || errno == EEXIST
-            else { throw .system("create", String(decoding: bytes[..<end], as: UTF8.self)) }
+            guard access(path.text, F_OK) != 0 else { continue }
+            if mkdir(path.text, 0o777) == 0 {
+                journal.noteCreated(try LocalFile(at: Array(bytes[..<end])), round: nil)
+            } else if errno != EEXIST {
+                throw .system("create", String(decoding: bytes[..<end], as: UTF8.self))
+            }
         }
         return try .destination(folder)
     }
@@ -72,8 +83,8 @@ struct MergeDestination {
     /// An entry's local path components, relative to the folder that is being downloaded.
     private func names(below entry: TreePath) -> ArraySlice<ArraySlice<UInt8>> {
         var names = entry.names
-        for folder in separateFolders where folder.contains(entry) {
-            names[folder.names.count - 1] += suffix
+        for (folder, suffix) in separateFolders where folder.contains(entry) {
+            names[folder.names.count - 1] += suffix.utf8
         }
         return names.dropFirst(subpath.names.count)
     }

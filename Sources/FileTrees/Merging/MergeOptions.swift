@@ -1,24 +1,27 @@
 /// How a tree is merged into a user's folder.
 package struct MergeOptions {
-    /// Local files last changed before this Unix time may be replaced; `nil` if none may.
-    package var unchangedSinceNanoseconds: Int64?
+    /// Who wrote the tree.
+    package var lineage = Lineage(author: "")
+    /// The rank, or the chunk's first index, that wrote the tree; otherwise 0.
+    package var writer = 0
     /// Whether files and links are replaced even if they have changed.
     package var force = false
     /// Tells which local files were uploaded or downloaded; any other file is backed up before it
     /// is replaced.
     package var origins = FileOrigins()
-    /// Backs up replaced files whose content may exist nowhere else.
-    package var replaced = ReplacedFiles()
+    /// Records each change, and keeps what it replaces.
+    package var journal = ChangeJournal()
+    /// The folder that gets `.magpie/replaced`, and the destination's path below it; by default the
+    /// destination itself.
+    package var backups: (folder: String, names: [String])?
     /// Collects the written entries for a later flush to disk.
     package var unsynced: UnsyncedWrites?
     /// Whether the tree has an interrupted attempt's files, which a power cut may have emptied.
     package var isPartial = false
-    /// Whether every replaced file is backed up, even an unchanged upload or download.
-    package var keepsAllReplaced = false
-    /// Whether every replaced file is backed up, except downloads from the same task or array.
-    package var keepsOthers = false
-    /// The record of earlier merges from the same task or chunk; this merge updates it.
-    package var history: MergeHistory?
+    /// Whether even unchanged uploads and other tasks' downloads are backed up when they are replaced.
+    package var protectsAll = false
+    /// Set if the task still runs, so that a later merge may take these files back.
+    package var round: MergeRound?
     /// Which inputs the task deleted, and which of the tree's files are not results.
     package var marks = OutputMarks()
     /// Journals to download with their databases, even from outside `subpath`.
@@ -27,16 +30,9 @@ package struct MergeOptions {
     package var downloads: DownloadGlobs?
     /// Records what the task wrote; set if the destination is the folder that was uploaded.
     package var comparison: FolderComparison?
-    /// The task or chunk that wrote the tree; files downloaded from it earlier may be overwritten.
-    package var author = ""
-    /// The array or multi-node task that the tree belongs to, if its results consist of several
-    /// trees.
-    ///
-    /// If set, a file that one chunk or rank wrote replaces an unmodified copy downloaded from
-    /// another chunk or rank.
-    package var group: String?
-    /// The tasks whose outputs this task started from; files downloaded from them may be replaced.
-    package var ancestors: [String] = []
+    /// Whether an input was sent from where it would be written, so that the user has deleted it if
+    /// it is missing; `nil` unless the destination is the folder that was sent.
+    package var wasSentInPlace: ((TreePath) -> Bool)?
     /// The paths that the user requested explicitly; they are written even in a `LocalOnlyFolder`.
     package var namedPaths: [TreePath] = []
     /// Whether the user explicitly requested the symlink at this real path; only then may the merge
@@ -46,8 +42,8 @@ package struct MergeOptions {
     package var editNanoseconds: Int64?
     /// The suffix for a conflict copy's name, followed by a number if needed.
     package var conflictSuffix = ".task"
-    /// Folders below `subpath` that are not merged, but saved with `conflictSuffix` appended.
-    package var separateFolders: [TreePath] = []
+    /// Folders below `subpath` that are not merged, each with the suffix that its name gets.
+    package var separateFolders: [TreePath: String] = [:]
     /// The file or folder of the tree to download.
     ///
     /// As with `cp`, it is put inside a destination that is a folder or ends with a slash, and is
@@ -73,29 +69,11 @@ package struct MergeOptions {
     package var progress: (TreeProgress) -> Void = { _ in }
     /// Whether to abort the merge; polled for each entry, and about once per MiB.
     package var isCanceled: () -> Bool = { false }
+    /// The rule that a test has broken on purpose.
+    package var mutation: MergeRule?
 
     /// Creates options that merge the whole tree and replace no local file.
     package init() {}
-
-    /// Whether a local file has not changed since `unchangedSinceNanoseconds`.
-    func isOld(_ local: FileStatus) -> Bool {
-        guard let since = unchangedSinceNanoseconds else { return false }
-        // A coarse timestamp is rounded down, so the change may have been later than it says.
-        return local.changedNanoseconds <= since
-            - FileClock.resolution(of: local.changedNanoseconds)
-    }
-
-    /// Whether a file in the uploaded folder came from a later task that used this task's outputs.
-    func isOutdated(by local: FileStatus) -> Bool {
-        comparison != nil && origins.isFromStep(after: group ?? author, local)
-    }
-
-    /// Whether a previously downloaded file may be replaced because it was among this task's
-    /// inputs, as an unchanged upload or as an ancestor task's result.
-    func yields(_ local: FileStatus) -> Bool {
-        origins.wasDownloaded(local, by: FileOrigins.uploadAuthor)
-            || ancestors.contains { origins.wasDownloaded(local, by: $0) }
-    }
 }
 
 /// An entry that was saved beside a conflicting local one; its paths are not escaped.
@@ -137,6 +115,8 @@ package enum MergeNote: Hashable, Sendable {
     /// A previously downloaded file or link was moved into the backup folder `keptIn`, because the
     /// task has removed it.
     case withdrawn(String, keptIn: String)
+    /// A local file's old version is not, or no longer, kept for `undo`.
+    case unkept(String, cause: String)
     /// A local file was kept, because it came from a later task that used this task's outputs.
     case outdated(String)
     /// The tree's entries at this path were skipped, to protect a local folder such as a venv.

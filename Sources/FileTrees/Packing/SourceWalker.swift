@@ -243,13 +243,13 @@ final class SourceWalker {
 /// The names of the backup folders and temporary files that downloads create in a user's folder.
 private enum DownloadNames {
     private static let folder = Array(".magpie".utf8)
-    private static let replaced = Array("replaced".utf8)
+    private static let backups = ["replaced", "undo"].map { ArraySlice($0.utf8) }
     private static let temporaryPrefix = Array(".magpie-".utf8)
     private static let temporarySuffix = Array(".tmp".utf8)
 
-    /// Whether an entry is a by-product of downloads: `.magpie/replaced`, or a temporary file.
+    /// Whether an entry is a by-product of downloads: a backup folder in `.magpie`, or a temporary file.
     static func isOurs(_ name: ArraySlice<UInt8>, in parent: WalkItem) -> Bool {
-        if name.elementsEqual(replaced) {
+        if backups.contains(name) {
             return GitFolder.resolved(parent.localBytes)?.split(separator: .slash).last
                 == folder[...]
         }
@@ -259,10 +259,12 @@ private enum DownloadNames {
         return number.count > 7 && UInt64(String(decoding: number, as: UTF8.self), radix: 36) != nil
     }
 
-    /// Whether the item is a `.magpie` folder that contains the backup folder `replaced`.
+    /// Whether the item is a `.magpie` folder that contains a backup folder.
     static func holdsOurs(_ item: WalkItem) -> Bool {
         item.status.kind == .folder && item.path.name == folder
-            && item.folder.rawStatus(of: FileName(folder + [.slash] + replaced)) != nil
+            && backups.contains {
+                item.folder.rawStatus(of: FileName(folder + [.slash] + $0)) != nil
+            }
     }
 }
 

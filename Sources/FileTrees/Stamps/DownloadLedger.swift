@@ -8,6 +8,16 @@ import Model
 /// are appended to shard files, so downloads can run concurrently and read only what they need.
 /// Losing a record is safe: the file then counts as the user's own, and is fetched again.
 final class DownloadLedger {
+    /// What else a file's records can say, beside its author.
+    enum Detail: UInt64 {
+        /// The hash of the task whose chunk or rank is the author.
+        case group = 1
+        /// The number of the author's attempt, if it is not the first.
+        case attempt
+        /// The file's fingerprint before a download replaced it and was taken back.
+        case formerSelf
+    }
+
     private let folder: String?
     /// The records from the loaded shards, and those that this process added.
     private var values: [UInt64: UInt64] = [:]
@@ -38,6 +48,15 @@ final class DownloadLedger {
 
     func add(_ status: FileStatus, author: UInt64) {
         add(status.fingerprint, author, to: Self.shard(of: status))
+    }
+
+    /// A detail about a file, or about the `former` fingerprint of the same inode.
+    func value(of detail: Detail, for status: FileStatus, former: UInt64? = nil) -> UInt64? {
+        value(of: (former ?? status.fingerprint) ^ detail.rawValue, in: Self.shard(of: status))
+    }
+
+    func add(_ detail: Detail, _ value: UInt64, for status: FileStatus) {
+        add(status.fingerprint ^ detail.rawValue, value, to: Self.shard(of: status))
     }
 
     func checksum(of extent: Extent) -> UInt64? {

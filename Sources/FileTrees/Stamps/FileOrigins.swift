@@ -16,6 +16,9 @@ package final class FileOrigins {
     /// Any task's result may replace such a file.
     static let uploadAuthor = "unchanged upload"
 
+    /// How often a sent file may be replaced and put back, and still count as sent.
+    private static let returnCountMax = 16
+
     private let upload: UploadCache?
     let ledger: DownloadLedger
     /// Maps each sent file's fingerprint to whether Git ignores it.
@@ -92,7 +95,25 @@ package final class FileOrigins {
     /// Whether a local file was downloaded from a task that had the files of task `ancestor` as
     /// inputs.
     func isFromStep(after ancestor: String, _ status: FileStatus) -> Bool {
-        ledger.author(of: status).map { knows("\($0) follows \(ancestor)") } ?? false
+        task(of: status).map { knows("\($0) follows \(ancestor)") } ?? false
+    }
+
+    /// Records when a task ran, if a schedule has started it.
+    package func noteRun(_ lineage: Lineage) {
+        guard let (id, nanoseconds) = lineage.schedule else { return }
+        let fact = Self.hash("\(Self.hash(lineage.task)) ran for \(id)")
+        if ledger.value(ofFact: fact) == nil {
+            ledger.add(fact: fact, UInt64(clamping: nanoseconds))
+        }
+    }
+
+    /// Whether a local file was downloaded from an earlier run of the same schedule.
+    func isFromEarlierRun(than lineage: Lineage, _ status: FileStatus) -> Bool {
+        guard let (id, nanoseconds) = lineage.schedule, let task = task(of: status) else {
+            return false
+        }
+        return ledger.value(ofFact: Self.hash("\(task) ran for \(id)")).map { $0 < nanoseconds }
+            ?? false
     }
 
     /// The mtime of a downloaded file; `nil` if it was not downloaded or has changed since.
@@ -113,11 +134,20 @@ package final class FileOrigins {
         return folders
     }
 
-    func wasSent(_ status: FileStatus) -> Bool { sent[status.fingerprint] != nil }
+    func wasSent(_ status: FileStatus) -> Bool { isIgnored(status) != nil }
 
-    /// Whether a file may be replaced without a backup.
-    func isReplaceable(_ status: FileStatus) -> Bool {
-        wasDownloaded(status) || sent[status.fingerprint] == false
+    /// Whether a file was sent, and Git does not ignore it.
+    func isTracked(_ status: FileStatus) -> Bool { isIgnored(status) == false }
+
+    /// Whether a download from one of these tasks, or from their chunks or ranks, wrote the file.
+    func wasDownloaded(_ status: FileStatus, from tasks: [String]) -> Bool {
+        guard !tasks.isEmpty, let author = ledger.author(of: status) else { return false }
+        return tasks.map(Self.hash).contains { $0 == author || $0 == task(of: status) }
+    }
+
+    /// The number of the attempt from which a file was downloaded.
+    func attempt(of status: FileStatus) -> Int {
+        Int(clamping: ledger.value(of: .attempt, for: status) ?? 1)
     }
 
     /// Whether a download wrote the file; with `author`, only a download from that task or chunk.
@@ -129,15 +159,50 @@ package final class FileOrigins {
     /// Whether the file is unchanged since it was sent or downloaded.
     func isKnown(_ status: FileStatus) -> Bool { wasDownloaded(status) || wasSent(status) }
 
-    func recordDownload(_ status: FileStatus, by author: String) {
+    func recordDownload(_ status: FileStatus, by lineage: Lineage) {
         // Skip a file whose mtime equals its ctime: an edit in that tick would go unnoticed.
         guard status.kind == .link || status.modifiedNanoseconds != status.changedNanoseconds
         else { return }
-        ledger.add(status, author: Self.hash(author))
+        ledger.add(status, author: Self.hash(lineage.author))
+        if lineage.task != lineage.author {
+            ledger.add(.group, Self.hash(lineage.task), for: status)
+        }
+        if let number = lineage.attempt, number != attempt(of: status) {
+            ledger.add(.attempt, UInt64(clamping: number), for: status)
+        }
+    }
+
+    /// Gives a file that was put back the records that it had before.
+    func recordReturn(of former: FileStatus, as status: FileStatus) {
+        guard former != status else { return }
+        ledger.add(.formerSelf, former.fingerprint, for: status)
+        if let author = ledger.author(of: former) { ledger.add(status, author: author) }
+        for detail in [DownloadLedger.Detail.group, .attempt] {
+            if let value = ledger.value(of: detail, for: former) {
+                ledger.add(detail, value, for: status)
+            }
+        }
     }
 
     /// Writes the records of downloads to the disk.
     func save() { ledger.save() }
+
+    /// The hash of the task from which a file was downloaded.
+    private func task(of status: FileStatus) -> UInt64? {
+        ledger.value(of: .group, for: status) ?? ledger.author(of: status)
+    }
+
+    /// Whether Git ignores a file that was sent; `nil` if it was not sent.
+    private func isIgnored(_ status: FileStatus) -> Bool? {
+        var fingerprint = status.fingerprint
+        for _ in 0...Self.returnCountMax {
+            if let isIgnored = sent[fingerprint] { return isIgnored }
+            guard let former = ledger.value(of: .formerSelf, for: status, former: fingerprint)
+            else { break }
+            fingerprint = former
+        }
+        return nil
+    }
 
     private func forEachEdit(in path: String, includesIgnored: Bool, _ body: (Stamp, Int64) -> Void)
     {

@@ -38,12 +38,9 @@ struct StampFrame {
 
     mutating func append(_ stamp: Stamp) {
         writer.blob(stamp.path.bytes)
-        writer.byte(stamp.status.kind?.rawValue ?? .max)
-        writer.varint(UInt64(stamp.status.mode | (stamp.isIgnored ? Self.ignoredBit : 0)))
-        writer.varint(stamp.status.sizeBytes)
-        writer.signed(stamp.status.modifiedNanoseconds)
-        writer.signed(stamp.status.changedNanoseconds)
-        writer.varint(stamp.status.inode)
+        var status = stamp.status
+        if stamp.isIgnored { status.mode |= Self.ignoredBit }
+        status.encode(into: &writer)
         writer.varint(UInt64(stamp.extents.count))
         for extent in stamp.extents { extents.write(extent, to: &writer) }
     }
@@ -55,10 +52,7 @@ struct StampFrame {
         stamps.reserveCapacity(min(content.count / 48, 2_048))
         while reader.remaining > 0 {
             let path = try TreePath(from: &reader)
-            let status = FileStatus(
-                kind: TreeEntryKind(rawValue: try reader.byte()), mode: try reader.varint32(),
-                sizeBytes: try reader.varint(), modifiedNanoseconds: try reader.signed(),
-                changedNanoseconds: try reader.signed(), inode: try reader.varint())
+            let status = try FileStatus(from: &reader)
             var stamp = Stamp(path: path, status: status, isIgnored: status.mode & ignoredBit != 0)
             stamp.status.mode &= ~ignoredBit
             for _ in 0..<(try reader.varint(max: Stamp.extentCountMax)) {
@@ -67,5 +61,23 @@ struct StampFrame {
             stamps.append(stamp)
         }
         return stamps
+    }
+}
+
+extension FileStatus {
+    init(from reader: inout ByteReader) throws(CodecError) {
+        self.init(
+            kind: TreeEntryKind(rawValue: try reader.byte()), mode: try reader.varint32(),
+            sizeBytes: try reader.varint(), modifiedNanoseconds: try reader.signed(),
+            changedNanoseconds: try reader.signed(), inode: try reader.varint())
+    }
+
+    func encode(into writer: inout ByteWriter) {
+        writer.byte(kind?.rawValue ?? .max)
+        writer.varint(UInt64(mode))
+        writer.varint(sizeBytes)
+        writer.signed(modifiedNanoseconds)
+        writer.signed(changedNanoseconds)
+        writer.varint(inode)
     }
 }

@@ -30,6 +30,18 @@ extension FileStatus {
         changedNanoseconds = FileClock.nanoseconds(status.st_ctim)
         inode = UInt64(status.st_ino)
     }
+
+    /// Whether both have the same kind, size and mtime, as a file and its copy do; folders always do.
+    func isSameVersion(as other: FileStatus?) -> Bool {
+        guard let other, kind == other.kind else { return false }
+        return kind == .folder
+            || (sizeBytes, modifiedNanoseconds) == (other.sizeBytes, other.modifiedNanoseconds)
+    }
+
+    /// Whether both are one unchanged file, which may have been linked or renamed.
+    func isSameFile(as other: FileStatus?) -> Bool {
+        isSameVersion(as: other) && inode == other?.inode && mode == other?.mode
+    }
 }
 
 /// The clock with which the kernel stamps files, which advances in ticks.

@@ -85,7 +85,7 @@ package final class LayeredUnpacker {
     }
 
     /// Whether any tree has put an entry at a path.
-    package func has(_ path: TreePath) -> Bool { MergeHistory.exists(path, in: folder) }
+    package func has(_ path: TreePath) -> Bool { path.exists(in: folder) }
 
     /// Writes the stamps by which later changes are detected, if `baselinePath` is set.
     package func finish() throws {

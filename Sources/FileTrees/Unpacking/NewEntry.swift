@@ -1,3 +1,4 @@
+import CShims
 import Glibc
 
 /// A file or link that is being written; deinit removes it unless `keep` was called.
@@ -127,6 +128,15 @@ final class NewEntry {
         let times = FileClock.times(modified: entry.modifiedNanoseconds)
         guard access?.apply(to: file) != false, futimens(file.number, times) == 0, file.close()
         else { throw failure }
+    }
+
+    /// Gives a file the ACL of `other`, if that is a file; must come before `complete`.
+    func takeACL(of other: LocalFile) throws(FileTreeError) {
+        guard let file, other.status?.kind == .file,
+            let source = other.folder.file.openFile(FileName(other.name))
+        else { return }
+        defer { withExtendedLifetime(source) {} }
+        guard magpie_copy_acl(source.number, file.number) == 0 else { throw failure }
     }
 
     /// Calls fsync; must come before `complete`.

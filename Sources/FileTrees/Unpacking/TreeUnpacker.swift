@@ -50,11 +50,11 @@ package enum TreeUnpacker {
         options: MergeOptions = MergeOptions()
     ) throws -> MergeResult {
         let manifest = try TreeManifest(root: root, from: source)
-        let removed = try options.comparison?.removedHere(options.marks, in: manifest, from: source)
+        let writer = MergeWriter(destination: destination, options: options)
+        let removed = try writer.removedHere(in: manifest, from: source)
         var reader = TreeReader(
             manifest, source: source, local: LocalContent(in: destination, options: options))
         var meter = ProgressMeter(report: options.progress, isCanceled: options.isCanceled)
-        let writer = MergeWriter(destination: destination, options: options)
         defer {
             options.origins.save()
             if let path = writer.partialPath { options.note(.partial(path)) }
@@ -63,7 +63,7 @@ package enum TreeUnpacker {
         var excludedCount = 0
         try reader.read { entry in
             guard options.subpath.contains(entry.path) || options.journals.contains(entry.path),
-                removed?.contains(entry.path) != true
+                !removed.contains(entry.path)
             else { return false }
             if excluded?.contains(entry.path) != true {
                 guard options.isExcluded(entry.path) || writer.leavesUntouched(entry) else {
@@ -78,7 +78,10 @@ package enum TreeUnpacker {
             try writer.write(piece)
             return true
         }
-        guard options.subpath.isRoot || meter.total.entryCount > 0 || excludedCount > 0 else {
+        guard
+            options.subpath.isRoot || meter.total.entryCount > 0
+                || excludedCount + removed.count > 0
+        else {
             let name = FileTreeError.quoted(options.subpath.description)
             throw FileTreeError(.notFound, "\(name) is not among the task's files")
         }

@@ -133,8 +133,8 @@ struct InputLayers {
                 // Copy the inputs: an overlay would show an uploaded journal beside a parent task's
                 // version of the database.
                 if let database = $0.path.database,
-                    MergeHistory.exists(database, in: "\(parents)/root"),
-                    !MergeHistory.exists($0.path, in: "\(parents)/root")
+                    database.exists(in: "\(parents)/root"),
+                    !$0.path.exists(in: "\(parents)/root")
                 {
                     throw NeedsCopy()
                 }

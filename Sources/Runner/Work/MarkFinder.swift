@@ -96,7 +96,7 @@ struct MarkFinder {
                 {
                     marks.unchanged.insert(input.path)
                 } else if mayLackInputs, let main = input.path.mainFile, kept[main] != nil,
-                    !MergeHistory.exists(input.path, in: folder.root)
+                    !input.path.exists(in: folder.root)
                 {
                     marks.deleted.insert(input.path)
                 }

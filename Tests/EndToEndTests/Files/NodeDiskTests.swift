@@ -96,7 +96,7 @@ struct NodeDiskTests {
                 .run(
                     #"""
                     for name in Home Disk; do . "$OWN/../scripts/$name/checks"; done
-                    unset XDG_CACHE_HOME; export HOME="$OWN/home"; cd ~/code/one; recovers_from_a_power_cut
+                    unset XDG_CACHE_HOME XDG_STATE_HOME; export HOME="$OWN/home"; cd ~/code/one; recovers_from_a_power_cut
                     """#)
             }
         }

@@ -15,7 +15,7 @@ struct UserShell: Sendable {
     /// `holds FILE TEXT` checks a file. `await COMMAND…` retries a command until it succeeds.
     private static let prelude = #"""
         set -eu
-        export LC_ALL=C XDG_CACHE_HOME="$OWN/cache" XDG_CONFIG_HOME="$OWN/config"
+        export LC_ALL=C XDG_CACHE_HOME="$OWN/cache" XDG_CONFIG_HOME="$OWN/config" XDG_STATE_HOME="$OWN/state"
         mkdir -p "$OWN/work" && cd "$OWN/work"
         exits() {
             { wanted=$1; shift; code=0; set +x; } 2>/dev/null

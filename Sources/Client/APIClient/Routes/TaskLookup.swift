@@ -120,7 +120,7 @@ extension Connection {
     }
 
     /// Replaces `@last` with the last task's ID, also in `@last_17`.
-    private static func expanded(_ word: String) throws -> String {
+    package static func expanded(_ word: String) throws -> String {
         if word.isEmpty { throw InvalidInput("'' is not a valid task ID; see: client list") }
         guard word == "@last" || word.hasPrefix("@last_") else { return word }
         guard let id = LastTask.id else {

@@ -21,8 +21,8 @@ struct CopyCommand: AsyncParsableCommand {
             the copy gets that name. Missing folders are created. A local file that has changed \
             since the task was submitted is kept, and the task's version is saved as NAME.task. \
             Any other is replaced; unless it was sent to the task or comes from an earlier \
-            download, its old version is kept in .magpie/replaced. Once you have copied all \
-            of your task's results they count as fetched, and nodes may remove them for room.
+            download, its old version is kept in .magpie/replaced. 'client undo' takes a copy back. \
+            Once you have copied all of your task's results they count as fetched, and nodes may remove them for room.
 
             An array gives the files of all its chunks that have ended, merged. If several wrote \
             the same path, the other versions are saved as NAME.task-INDEX. ID_17 gives the files \

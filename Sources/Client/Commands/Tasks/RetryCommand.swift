@@ -58,10 +58,7 @@ struct RetryCommand: AsyncParsableCommand {
             id: TaskID.new(), ack: ack, fresh: dropsCheckpoints ? true : nil, from: from)
         request.changes = changes
         let reply = try await connection.retry(task.id, request)
-        if task.spec?.files?.inputs != nil {
-            UploadCacheFolder()?.copyRecord(of: task.id, for: reply.task.id)
-        }
-        HomeRecords()?.copy(of: task, for: reply.task.id)
+        RetryRecords().add(reply.task.id, of: task)
         Output.notice(reply.notice)
         Output.line(reply.task.id)
         await nameEdits(since: task, retry: reply.task.id, connection)

@@ -43,6 +43,10 @@ package struct DataDownload {
         let bar = ProgressBar("downloading", totalBytes: path.isRoot ? view.tree.sizeBytes : nil)
         defer { bar.finish() }
         let part = ResultPart(writer: .task, files: view.tree)
+        let user = LocalUser.current
+        let header = user.header(
+            task: "", name: name, path: path.isRoot ? "" : "\(path)", to: destination,
+            isRenaming: Download.Destination(path: destination).namesCopy)
         do {
             let lines = try await reader.read(part) { [path, force] manifest, source in
                 var (options, kept) = (MergeOptions(), [MergeConflict]())
@@ -51,7 +55,9 @@ package struct DataDownload {
                 options.conflictSuffix = ".\(view.version)"
                 // Update what an earlier `get` wrote, but back it up: its version may have expired.
                 options.origins = UploadCacheFolder()?.dataOrigins ?? FileOrigins()
-                (options.author, options.keepsAllReplaced) = (view.name, true)
+                (options.lineage.author, options.lineage.attempt) = (view.name, nil)
+                options.journal = ChangeJournal(in: user.journals, header)
+                defer { options.journal.sync() }
                 options.progress = { bar.update(doneBytes: $0.sizeBytes) }
                 options.isCanceled = { reader.interruption.signal != nil }
                 options.conflict = {
@@ -61,8 +67,12 @@ package struct DataDownload {
                 options.note = { if case .replaced(_, let folder) = $0 { backups = folder } }
                 let others =
                     path.isRoot ? try Self.files(in: destination, notIn: manifest, source) : nil
-                try DamagedFiles.merge(
-                    manifest.tree.digest, from: source, into: destination, options: options)
+                try options.journal.locked {
+                    if options.isCanceled() { throw CancellationError() }
+                } _: {
+                    try DamagedFiles.merge(
+                        manifest.tree.digest, from: source, into: destination, options: options)
+                }
                 return kept.map { Self.text(about: $0, count: keptCount) }
                     + [
                         backups.map { "the files that were replaced are in \(Shell.quoted($0))" },

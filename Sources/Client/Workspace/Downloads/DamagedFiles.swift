@@ -5,6 +5,8 @@ import FileTrees
 import Model
 
 /// Merges a tree, skipping files whose content is lost on all nodes.
+///
+/// If the disk fills up, the versions that are kept for `undo` make way.
 enum DamagedFiles {
     /// The maximum number of lost blobs that a download skips; each one costs another pass over the
     /// tree.
@@ -25,6 +27,8 @@ enum DamagedFiles {
             do {
                 try TreeUnpacker.merge(tree, from: source, into: destination, options: options)
                 break
+            } catch let error as FileTreeError where error.code == .noSpace {
+                guard options.journal.makeRoom(in: destination) else { throw error }
             } catch let error as ServerError {
                 guard pass < blobCountMax, let blob = source.takeLostBlob() else { throw error }
                 let paths = try TreeManifest(root: tree, from: source).paths(in: blob, from: source)

@@ -12,24 +12,6 @@ import Synchronization
 /// If several ranks or chunks wrote a path, the first wins. Other versions are saved beside it with
 /// their rank or array index in the name, and reported. Calls must not overlap, except for `halt`.
 package final class Download: @unchecked Sendable {
-    /// Why the files are downloaded.
-    enum Purpose: Equatable {
-        /// `client cp`; with `force`, it also replaces local files that have changed.
-        case copy(force: Bool)
-        /// An attached run; results count as fetched even if folders such as venvs are skipped.
-        case run
-        /// One update by live sync; no result is marked as fetched.
-        case liveSync
-        /// One update by `--follow`; its files are provisional, and may be removed again.
-        case follow
-        /// `client cp --inputs`; with `force`, it also replaces local files that have changed.
-        case inputs(force: Bool)
-
-        var isForced: Bool { self == .copy(force: true) || self == .inputs(force: true) }
-        var isRound: Bool { self == .liveSync || self == .follow }
-        var isInputs: Bool { if case .inputs = self { true } else { false } }
-    }
-
     /// The local folder, with its cache and sync state.
     struct Destination {
         /// The folder to copy into, or the new path of the copied file or folder.
@@ -38,18 +20,20 @@ package final class Download: @unchecked Sendable {
         var cache: UploadCache?
         /// Compares the local folder with the task's final files, if the folder was uploaded.
         var comparison: LocalComparison?
-        /// The state of live sync, if this download continues it.
-        var liveSync: LiveSyncFiles?
-        /// The state of `--follow`, if this is one of its updates or its final download.
-        var followed: FollowedFiles?
+        /// The rules of `--follow` or live sync, if this is one of their rounds or their final download.
+        var rounds: (any Rounds)?
         /// Whether each member of an array gets its own folder in `path`.
         var isApart = false
         /// Where files from the task's home folder go; if `nil`, they are copied as a subfolder.
         var home: HomeTargets?
-        /// The subfolder of the project in which to back up replaced files that lie outside the
-        /// project.
-        var backups: [String]?
-        var records: @Sendable () -> UploadCacheFolder? = { UploadCacheFolder() }
+        /// Whether local files are replaced even if they have changed.
+        var force = false
+        /// Whether results count as fetched only if no folder, such as a venv, was skipped.
+        var needsAll = false
+        /// Where replaced files are backed up, if `path` is a member's folder or a path in the home.
+        var backups: (folder: String, names: [String])?
+        /// Whether `path` is the place in the home from which the task was sent these files.
+        var isHomePath = false
 
         /// Whether `path` is the new name of the copied item, rather than a folder to copy into.
         var namesCopy: Bool {
@@ -69,12 +53,7 @@ package final class Download: @unchecked Sendable {
 
     private let task: TaskView
     private let request: FileSelection.Request
-    private let purpose: Purpose
     private let destination: Destination
-    /// Whether the destination is the new name of the copy, rather than a folder to copy into.
-    ///
-    /// This is decided before any file is written.
-    private let isRenaming: Bool
     private let local: LocalMerge
     private var fetched: FetchedResults
     private var missing = MissingParts()
@@ -93,19 +72,15 @@ package final class Download: @unchecked Sendable {
 
     /// Creates a download that will not overwrite local files edited since the task's submission.
     init(
-        _ request: FileSelection.Request, of task: TaskView, for purpose: Purpose,
+        _ request: FileSelection.Request, of task: TaskView,
         into destination: Destination, _ api: BlobAPI
     ) {
-        (self.request, self.task, self.purpose) = (request, task, purpose)
+        (self.request, self.task, unmatched) = (request, task, request.patterns)
         (self.destination, reader) = (destination, PartReader(api))
         local =
-            destination.liveSync?.local ?? destination.followed?.local
-            ?? LocalMerge(
-                of: task.id, records: destination.records(),
-                author: purpose.isInputs ? "\(task.id) inputs" : nil)
+            destination.rounds?.local ?? LocalMerge(of: task, path: request.path, into: destination)
         fetched = FetchedResults(of: task.id, api.connection)
-        isRenaming = destination.followed?.isRenaming ?? destination.namesCopy
-        if purpose == .run, case .all(let patterns) = request { unmatched = patterns }
+        destination.comparison?.begin(local)
     }
 
     /// Whether the files of any part are missing.
@@ -118,15 +93,9 @@ package final class Download: @unchecked Sendable {
         for part in parts { Output.notice(part.loss.flatMap { missing.add(part, $0) }) }
         var due = parts.filter {
             $0.files != nil || $0.marks != nil && destination.comparison != nil
+                || destination.rounds != nil
         }[...]
         doneCount.add(parts.count - due.count, ordering: .relaxed)
-        if let followed = destination.followed {
-            try await reader.blocking { [self] in
-                try local.writing.withLock { _ in
-                    for part in parts where part.files == nil { try followed.settle(part, reader) }
-                }
-            }
-        }
         while !due.isEmpty {
             var (entryCount, sizeBytes) = (UInt64(0), UInt64(0))
             let batch = due.prefix(Self.batchCountMax).prefix {
@@ -143,31 +112,23 @@ package final class Download: @unchecked Sendable {
                 try await merge(part)
                 doneCount.add(1, ordering: .relaxed)
             }
+            try await reader.blocking { [self] in
+                local.writing.withLock { _ in local.journal.sync() }
+            }
         }
     }
 
     /// Writes one `--follow` update; a part that fails does not hold up the others.
     func mergeRound(_ parts: [ResultPart]) async throws {
-        guard let followed = destination.followed else { return }
         try await reader.blocking { [self] in
             try reader.fetchManifests(of: parts)
-            try local.writing.withLock { _ in
-                let results = parts.map { part in
-                    Result {
-                        guard try followed.begin(part, reader), let files = part.files else {
-                            return
-                        }
-                        _ = try write(part, files, try reader.marks(of: part))
-                    }
-                }
-                local.report()
-                if let names = followed.takeWithheld() {
-                    Output.notice(
-                        "\(names) will come at the end, since another version has that name here"
-                            + (task.array == nil ? "" : "; \(ConflictLines.apartAdvice)"))
-                }
-                for result in results { try result.get() }
+            let results = parts.map { part in
+                var round = part
+                round.isRound = true
+                return Result { try write(round) }
             }
+            report(isLast: false)
+            for result in results { _ = try result.get() }
         }
     }
 
@@ -175,13 +136,8 @@ package final class Download: @unchecked Sendable {
     package func finish() async {
         reportFetched()
         await fetched.wait()
-        local.writing.withLock { _ in local.report() }
+        report(isLast: reader.interruption.signal == nil)
         Output.notice(missing.summary)
-        guard destination.followed?.hasLeftovers == true, reader.interruption.signal == nil else {
-            return
-        }
-        Output.notice(
-            "kept the files that came during the run, though no final version has followed them")
     }
 
     /// Runs `merges`, then calls `finish` even if they throw.
@@ -198,13 +154,21 @@ package final class Download: @unchecked Sendable {
     /// Stops the download, and blocks until nothing is being written.
     package func halt() {
         reader.interruption.note(SIGINT)
-        destination.followed?.isHalted.store(true, ordering: .relaxed)
-        local.writing.withLock { _ in local.report() }
+        local.isHalted.store(true, ordering: .relaxed)
+        local.conclude()
     }
 
-    /// Whether the files are final rather than a snapshot; always true for an array's chunks.
-    private var hasEnded: Bool {
-        purpose != .follow && !purpose.isInputs && (task.isTerminal || task.array != nil)
+    private func report(isLast: Bool) {
+        local.conclude()
+        let notice = local.writing.withLock { _ in
+            destination.rounds?.takeNotice(of: task, isLast: isLast)
+        }
+        if let notice { local.user.say("client: \(notice)") }
+    }
+
+    /// Whether a part has the results of a task, rank or chunk that has ended.
+    private func hasEnded(_ part: ResultPart) -> Bool {
+        !part.isInputs && (task.isTerminal || task.array != nil && !part.isRound)
     }
 
     /// Where a part's files go.
@@ -212,6 +176,7 @@ package final class Download: @unchecked Sendable {
         guard destination.isApart, let indices = part.members(in: task) else { return destination }
         var own = destination
         own.path = try memberFolders.path(ofMembers: indices)
+        own.backups = (destination.path, LocalPath(own.path).names.suffix(1))
         return own
     }
 
@@ -240,19 +205,8 @@ package final class Download: @unchecked Sendable {
 
     private func merge(_ part: ResultPart) async throws {
         do {
-            let isWhole = try await reader.blocking { [self] in
-                let marks = try reader.marks(of: part)
-                destination.comparison?.add(marks, from: part.marks)
-                return try local.writing.withLock { _ in
-                    if destination.home != nil { local.noteDeletions(inHome: marks) }
-                    guard let files = part.files else { return false }
-                    try destination.followed?.settle(part, reader)
-                    return try write(part, files, marks)
-                }
-            }
-            guard isWhole, hasEnded, !purpose.isRound, let digest = part.resultDigest else {
-                return
-            }
+            let isWhole = try await reader.blocking { [self] in try write(part) }
+            guard isWhole, hasEnded(part), let digest = part.resultDigest else { return }
             fetched.add(digest, chunk: part.share?.number)
             if fetched.isDue { reportFetched() }
         } catch {
@@ -282,6 +236,20 @@ package final class Download: @unchecked Sendable {
     }
 
     /// Writes a part's selected files; returns whether the whole part is now on this machine.
+    private func write(_ given: ResultPart) throws -> Bool {
+        var part = given
+        part.attempt = part.attempt ?? task.attempt
+        let marks = try reader.marks(of: part)
+        destination.comparison?.add(marks, from: part.marks)
+        return try local.changing(until: reader.interruption) {
+            guard try destination.rounds?.begin(part, reader) != false else { return false }
+            if destination.home != nil, !part.isRound { local.noteDeletions(inHome: marks) }
+            let isWhole = try part.files.map { try write(part, $0, marks) } ?? false
+            destination.rounds?.end(part)
+            return isWhole
+        }
+    }
+
     private func write(_ part: ResultPart, _ files: TreeView, _ marks: OutputMarks) throws -> Bool {
         guard reader.interruption.signal == nil else { throw CancellationError() }
         let (manifest, source) = try reader.open(files)
@@ -289,17 +257,18 @@ package final class Download: @unchecked Sendable {
             unmatched = try DownloadGlobs(unmatched).unmatched(in: manifest, from: source)
         }
         let selection = try selection(of: part, manifest, source)
-        if selection.omitsGit, !purpose.isRound { local.noteOmittedGit(isInput: purpose.isInputs) }
+        if selection.omitsGit, !part.isRound { local.noteOmittedGit(isInput: part.isInputs) }
         let untouchedCount = local.untouchedCount
         if selection.entryCount > 0 {
             try unpack(
                 selection, of: part, into: try destination(of: part), manifest, source, marks)
         }
-        let isHomeWhole =
-            purpose == .liveSync ? false : try writeHome(of: part, manifest, source, marks)
+        let isHomeWhole = try writeHome(of: part, manifest, source, marks)
         try part.checkSnapshot(for: request, manifest, source)
         guard isHomeWhole else { return false }
-        guard selection.isWhole, case .copy = purpose else { return selection.isWhole }
+        guard selection.isWhole, destination.needsAll, hasEnded(part) else {
+            return selection.isWhole
+        }
         let isCopied = !selection.omitsGit && local.untouchedCount == untouchedCount
         if !isCopied, task.results?.isAwaited == true || task.array != nil { local.noteLeftOut() }
         return isCopied
@@ -332,12 +301,13 @@ package final class Download: @unchecked Sendable {
                 .entry(place, name: name, fills: fills), in: manifest, from: source,
                 omitting: part.omission)
             guard selection.entryCount > 0 else { continue }
-            let backups = ["home"] + LocalPath(path.name).names.dropLast(fills ? 0 : 1)
+            let names = LocalPath(path.name).names.dropLast(fills ? 0 : 1)
             let target = Destination(
-                path: (fills ? real : real.parent).path + "/", backups: backups)
+                path: (fills ? real : real.parent).path + "/", force: destination.force,
+                backups: (local.user.home ?? destination.path, Array(names)), isHomePath: true)
             try unpack(selection, of: part, into: target, manifest, source, marks)
         }
-        guard let file = found.stranded, purpose != .follow else { return true }
+        guard let file = found.stranded, !part.isRound else { return true }
         local.noteStranded(file, copiedTo: home.staysInside ? try destination(of: part).path : nil)
         return home.staysInside
     }
@@ -347,81 +317,72 @@ package final class Download: @unchecked Sendable {
         _ manifest: TreeManifest,
         _ source: BlobDownloader, _ marks: OutputMarks
     ) throws {
-        var options = options(for: part, selection, into: destination.path, hasEnded: hasEnded)
-        if let names = destination.backups {
-            options.keepsOthers = true
-            options.replaced = ReplacedFiles(
-                names, among: self.destination.comparison?.comparison.replaced ?? options.replaced,
-                in: self.destination.path)
+        let (path, rounds) = (destination.path, self.destination.rounds)
+        var options = options(for: part, selection, into: path, hasEnded: hasEnded(part))
+        options.heed(
+            marks, patterns: request.patterns.nonEmpty ?? task.spec?.files?.download,
+            destination.comparison)
+        options.backups = destination.backups ?? backupsInHome(for: selection, destination)
+        if options.backups != nil { options.protectsAll = true }
+        if destination.isHomePath { options.wasSentInPlace = { _ in true } }
+        if hasEnded(part) {
+            local.origins.noteAncestors(task.spec?.wholeParents ?? [], of: task.id)
         }
-        var patterns = task.spec?.files?.download
-        if purpose == .run, case .all(let given) = request { patterns = given }
-        options.heed(marks, patterns: patterns, destination.comparison)
-        options.unchangedSinceNanoseconds = MergeOptions.submissionTime(of: task.id)
-        if !purpose.isInputs { options.ancestors = task.spec?.wholeParents ?? [] }
-        if hasEnded { local.origins.noteAncestors(options.ancestors, of: task.id) }
         options.isPartial = part.unstored.map { $0.error == nil } ?? false
-        var bar: ProgressBar?
-        defer { bar?.finish() }
-        if case .copy = purpose { Output.notice(part.notice) }
+        Output.notice(part.notice)
+        let isRenaming = local.isRenaming && !destination.isHomePath
         if part.share != nil {
-            if isRenaming, destination.backups == nil, copiedCount > 0 {
-                try sharing.join(destination.path, &options)
-            }
+            if isRenaming, copiedCount > 0 { try sharing.join(path, &options) }
             try sharing.share(
-                &options, of: part, force: purpose.isForced, in: destination, manifest, reader,
+                &options, of: part, force: destination.force, in: destination, manifest, reader,
                 source)
         } else {
-            let liveSync = destination.liveSync
-            let sizeBytes = try liveSync?.narrow(&options, to: manifest, source, of: task)
-            // Show no progress bar while the task runs: its program is using the terminal.
-            if liveSync == nil && purpose != .follow || hasEnded {
-                bar = ProgressBar("downloading", totalBytes: sizeBytes ?? selection.sizeBytes)
-            }
-            (options.force, options.cache) = (purpose.isForced, destination.cache)
-            options.progress = { [bar] in bar?.update(doneBytes: $0.sizeBytes) }
-            options.conflict = { [local] in
-                if liveSync?.isNews($0) != false { local.conflicts.add($0) }
-            }
+            (options.force, options.cache) = (destination.force, destination.cache)
+            options.conflict = { [local] in local.conflicts.add($0) }
         }
         // If a folder is copied onto a local file, keep the file and put the folder beside it.
-        if selection.lastFile?.path != selection.subpath,
-            LocalPath(destination.path).type == S_IFREG
-        {
-            options.unchangedSinceNanoseconds = nil
+        if selection.lastFile?.path != selection.subpath, LocalPath(path).type == S_IFREG {
+            options.lineage.submittedNanoseconds = nil
         }
-        if isRenaming, self.destination.followed != nil, destination.backups == nil,
-            !destination.namesCopy
-        {
-            // An earlier `--follow` update created the folder, so don't nest a copy inside it.
-            options.takesContent = true
-        }
-        if !purpose.isInputs {
+        // If an earlier round has created the folder, don't nest a copy inside it.
+        if isRenaming, rounds != nil, !destination.namesCopy { options.takesContent = true }
+        if !part.isInputs {
             try sharing.separateRunFolders(&options, of: part, in: destination, manifest, source)
         }
+        let sizeBytes = try rounds?.adjust(&options, for: part, of: task, into: path) {
+            try FileListing(manifest.tree.digest, from: source)
+        }
+        // Show no progress bar while the task runs: its program is using the terminal.
+        let bar =
+            part.share != nil || part.isRound
+            ? nil : ProgressBar("downloading", totalBytes: sizeBytes ?? selection.sizeBytes)
+        defer { bar?.finish() }
+        options.progress = { bar?.update(doneBytes: $0.sizeBytes) }
         copiedCount += 1
-        if purpose == .follow, let followed = self.destination.followed {
-            return try followed.merge(
-                part, manifest, source, into: destination.path, options: options)
+        // Ignore errors: the merge will hit the same error and report it.
+        try? FileAppender.extend(manifest, from: source, in: path, options: &options)
+        try DamagedFiles.merge(manifest.tree.digest, from: source, into: path, options: options)
+    }
+
+    /// The home's own place for backups, if a path of the task's home is copied to a folder there.
+    private func backupsInHome(for selection: FileSelection, _ destination: Destination) -> (
+        String, [String]
+    )? {
+        guard TreePath.taskHome.contains(selection.subpath) else { return nil }
+        let real = LocalPath(local.user.real(destination.path))
+        let folder = destination.namesCopy ? real.parent : real
+        guard let home = local.user.home, folder.path.lies(in: home) else {
+            return (folder.path, [])
         }
-        if purpose != .run || self.destination.followed != nil {
-            // Ignore errors: the merge will hit the same error and report it.
-            try? FileAppender.extend(manifest, from: source, in: destination.path, options: options)
-        }
-        try DamagedFiles.merge(
-            manifest.tree.digest, from: source, into: destination.path, options: options)
+        return (home, LocalPath(folder.below(home)).names)
     }
 
     private func options(
         for part: ResultPart, _ selection: FileSelection, into path: String, hasEnded: Bool
-    )
-        -> MergeOptions
-    {
-        var options = local.options(for: selection, into: path, hasEnded: hasEnded)
-        options.conflictSuffix +=
-            part.share.map { "-\($0.indices.prefix(while: \.isNumber))" } ?? ""
-        options.isCanceled = { [reader, followed = destination.followed] in
-            reader.interruption.signal != nil || followed?.isHalted.load(ordering: .relaxed) == true
+    ) -> MergeOptions {
+        var options = local.options(for: part, selection, into: path, hasEnded: hasEnded)
+        options.isCanceled = { [reader, local] in
+            reader.interruption.signal != nil || local.isHalted.load(ordering: .relaxed)
         }
         return options
     }

@@ -34,7 +34,7 @@ package struct FileReturn: Sendable {
 
     /// Starts the download of a task or an array.
     package func download(of task: TaskView) -> Download {
-        Download(.all(patterns: patterns), of: task, for: .run, into: destination, api)
+        Download(.all(patterns: patterns), of: task, into: destination, api)
     }
 
     /// Downloads a task's files or says how to get them, and reports problems on standard error.
@@ -42,7 +42,7 @@ package struct FileReturn: Sendable {
     /// - Returns: `nil` on success; otherwise the exit code to use if the task succeeded.
     package func run(for task: TaskView) async -> Int32? {
         // With live sync, each stopped attempt's leftover files were already reported.
-        let notices = destination.liveSync == nil ? await stoppedAttempts(of: task) : []
+        let notices = destination.rounds is LiveSyncFiles ? [] : await stoppedAttempts(of: task)
         defer { for notice in notices { Output.error(notice) } }
         if task.ranks == nil, let error = task.outputs?.error {
             Output.notice(
@@ -74,7 +74,9 @@ package struct FileReturn: Sendable {
 
     /// Downloads the task's results; returns `false` if any part is missing.
     private func bring(_ task: TaskView) async throws -> Bool {
-        let parts = try await TaskResults(of: task, .init(runPatterns: patterns), api).parts
+        var parts = try await TaskResults(of: task, .init(runPatterns: patterns), api).parts
+        // The run has reported its checkpoints already.
+        for index in parts.indices { parts[index].notice = nil }
         let hasRun = parts.total != nil || task.started != nil && task.state != .lost
         guard isWanted else {
             let hasFiles = task.allOutputs.contains { $0.files != nil || $0.error != nil }

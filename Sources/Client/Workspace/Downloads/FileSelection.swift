@@ -15,6 +15,12 @@ package struct FileSelection {
 
         /// An empty path means everything.
         init(_ path: String) { self = path.isEmpty ? .all(patterns: []) : .path(path) }
+
+        /// The `--download` patterns of an attached run.
+        var patterns: [String] { if case .all(let patterns) = self { patterns } else { [] } }
+
+        /// The path that the user has named; empty for all files.
+        var path: String { if case .path(let path) = self { path } else { "" } }
     }
 
     /// The file or folder that is copied.
@@ -88,9 +94,9 @@ package struct FileSelection {
         }
     }
 
-    /// Options with which the unpacker writes the selected entries.
-    var mergeOptions: MergeOptions {
-        var options = MergeOptions()
+    /// Narrows a merge to the selected entries.
+    func narrowing(_ options: MergeOptions) -> MergeOptions {
+        var options = options
         options.subpath = subpath
         options.name = name
         options.journals = journals

@@ -8,27 +8,25 @@ import Model
 ///
 /// The merges of one download use it one at a time.
 package final class LocalComparison: @unchecked Sendable {
-    let comparison: FolderComparison
-    private let deletes: Bool
-    private let knowsUpload: Bool
+    /// Whether an input was uploaded from the same relative path in the local folder.
+    let wasSentInPlace: (TreePath) -> Bool
+    private(set) var comparison: FolderComparison?
+    private let folder: String
+    private let patterns: [String]
+    private let isWhole, deletes: Bool
+    private var local: LocalMerge?
     private var latestMarks: TreeView?
-    private let noteMerged: () -> Void
 
     /// The maximum number of paths listed in one notice.
     private static let shownMax = 10
 
     /// Compares the folder with the results of a task or an array.
     init(
-        of task: String, in folder: String = ".", patterns: [String], isWhole: Bool, deletes: Bool,
-        records: UploadCacheFolder?
+        in folder: String, patterns: [String], isWhole: Bool, deletes: Bool,
+        wasSentInPlace: @escaping (TreePath) -> Bool
     ) {
-        let origins = records?.origins(for: task) ?? FileOrigins()
-        (self.deletes, knowsUpload) = (deletes, origins.knowsUpload)
-        noteMerged = { origins.claim(Steps.mergeFact(of: task, in: LocalPath(folder).destination)) }
-        comparison = FolderComparison(
-            of: folder, origins, downloads: patterns.isEmpty ? nil : try? DownloadGlobs(patterns),
-            isWhole: isWhole, deletes: deletes, since: MergeOptions.submissionTime(of: task) ?? .min
-        )
+        (self.folder, self.patterns, self.wasSentInPlace) = (folder, patterns, wasSentInPlace)
+        (self.isWhole, self.deletes) = (isWhole, deletes)
     }
 
     /// A comparison for `client cp`; `nil` unless the task has ended and was sent from `folder`.
@@ -37,27 +35,39 @@ package final class LocalComparison: @unchecked Sendable {
             let real = LocalPath(folder).resolved, spec.localPaths?.contains(real) == true
         else { return nil }
         self.init(
-            of: task.id, in: folder, patterns: spec.files?.download ?? [], isWhole: !spec.hasSteps,
-            deletes: spec.delete == true, records: UploadCacheFolder())
+            in: folder, patterns: spec.files?.download ?? [], isWhole: !spec.hasSteps,
+            deletes: spec.delete == true, wasSentInPlace: { _ in false })
+    }
+
+    /// Begins to compare the files of one download.
+    func begin(_ local: LocalMerge) {
+        (self.local, latestMarks) = (local, nil)
+        comparison = FolderComparison(
+            of: folder, local.origins, local.journal,
+            downloads: patterns.isEmpty ? nil : try? DownloadGlobs(patterns),
+            isWhole: isWhole, deletes: deletes, since: local.lineage.submittedNanoseconds ?? .min)
     }
 
     /// Records which files a rank or chunk deleted, unless `marks` comes from the same tree as in
     /// the previous call.
     func add(_ marks: OutputMarks, from tree: TreeView?) {
-        if tree != latestMarks { comparison.add(marks) }
+        if tree != latestMarks { comparison?.add(marks) }
         latestMarks = tree
     }
 
     /// Applies `--delete` and reports the differences; call it after all files are downloaded.
     package func finish() throws {
-        let findings = try comparison.finish()
-        noteMerged()
-        for line in lines(about: findings) { Output.notice(line) }
+        guard let local, let comparison else { return }
+        defer { local.conclude() }
+        let findings = try local.changing(until: Interruption()) { try comparison.finish() }
+        local.origins.claim(
+            Steps.mergeFact(of: local.lineage.author, in: LocalPath(folder).destination))
+        for line in lines(about: findings) { local.user.say("client: \(line)") }
     }
 
     private func lines(about findings: FolderComparison.Findings) -> [String] {
         let obstacle =
-            knowsUpload
+            local?.origins.knowsUpload == true
             ? "it or its journal has changed here, is in use, has content that was not sent, "
                 + "or lies behind a link"
             : "this machine does not remember what was sent"

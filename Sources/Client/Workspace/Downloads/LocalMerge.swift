@@ -4,7 +4,7 @@ import FileTrees
 import Model
 import Synchronization
 
-/// The state that one download's merges share: local file origins, and pending notices.
+/// The state that one download's merges share: local file origins, the journal, and pending notices.
 final class LocalMerge {
     /// A count of items and the first few of them, for a one-line summary.
     private struct Examples {
@@ -27,21 +27,29 @@ final class LocalMerge {
     /// The ranks or array members whose partial files were downloaded.
     var partialParts: [String] = []
     let unsynced = UnsyncedWrites()
+    let user = LocalUser.current
     let origins: FileOrigins
+    let journal: ChangeJournal
+    let lineage: Lineage
+    /// Whether the destination is the new name of the copy, as decided before any file was written.
+    let isRenaming: Bool
+    /// Tells a merge in progress to stop.
+    let isHalted = Atomic(false)
     /// The lock for writing files, and for state that a `--follow` update may change concurrently.
     let writing = Mutex(())
     /// How many folders the merge skipped because they only work locally, such as virtualenvs.
     private(set) var untouchedCount = 0
 
     private let task: String
-    private let author: String
-    private let replacedFiles = ReplacedFiles()
+    /// Whether this machine cannot tell when the task's files were sent, as for a retry from elsewhere.
+    private let isUploadUnknown: Bool
     private let links = NamedLinks()
     private var edit: FileOrigins.Edit?
     private var nextEditSearch = ContinuousClock.now
 
     private var replaced = Examples()
-    private var replacedFolder = ""
+    private var replacedFolders: [String] = []
+    private var unkept = (paths: Examples(), cause: "")
     private var withdrawn = Examples()
     private var outdated = Examples()
     private var companions = Examples()
@@ -53,6 +61,7 @@ final class LocalMerge {
     private var gitCommand: String?
     private var separated: Set<String> = []
     private var untoldSeparated = Examples()
+    private var isSweepSeparated = false
     private var hasLeftOut = false
     private var stranded: String?
     private var deletedInHome: Set<TreePath> = []
@@ -61,26 +70,81 @@ final class LocalMerge {
 
     /// How many skipped local-only folders, such as virtual environments, are listed by name.
     private static let untouchedCountMax = 10
+    /// How long a download waits for another before it says so.
+    private static let quietWait: Duration = .seconds(5)
 
-    /// Prepares to merge a task's files.
-    ///
-    /// The merge may overwrite earlier downloads with the same `author`, which defaults to `task`.
-    init(of task: String, records: UploadCacheFolder?, author: String? = nil) {
-        (self.task, self.author) = (task, author ?? task)
-        origins = records?.origins(for: task) ?? FileOrigins()
+    /// Prepares to merge a task's files; with `resumes`, it continues what a dead follower began.
+    init(
+        of task: TaskView, path: String = "", into destination: Download.Destination,
+        resumes: Bool = false
+    ) {
+        (self.task, lineage, isRenaming) = (task.id, Lineage(of: task), destination.namesCopy)
+        origins = UploadCacheFolder()?.origins(for: task.schedule ?? task.id) ?? FileOrigins()
+        isUploadUnknown =
+            task.spec?.files?.inputs != nil && task.spec?.resultFolder != nil
+            && !origins.knowsUpload
+        let header = user.header(
+            task: task.id, name: task.name, path: path, to: destination.path, isRenaming: isRenaming
+        )
+        journal = ChangeJournal(in: user.journals, header, resumes: resumes)
+        journal.note = { [weak self] in self?.add($0, canRepeat: false) }
+        origins.noteRun(lineage)
+    }
+
+    /// Runs `body` while no other download, of this client or another, changes the destination.
+    func changing<Value: Sendable>(until interruption: Interruption, _ body: () throws -> Value)
+        throws -> Value
+    {
+        var deadline = Optional(ContinuousClock.now + Self.quietWait)
+        return try writing.withLock { _ in
+            try journal.locked(
+                wait: {
+                    guard interruption.signal == nil, !isHalted.load(ordering: .relaxed) else {
+                        throw CancellationError()
+                    }
+                    guard let due = deadline, due < .now else { return }
+                    deadline = nil
+                    user.say("client: waiting for another download into this folder")
+                }, body)
+        }
+    }
+
+    /// Flushes the journal, and prints what has happened since the last call.
+    func conclude() {
+        writing.withLock { _ in
+            journal.sync()
+            takeReport().forEach(user.say)
+        }
+    }
+
+    /// The options that all merges of a part share.
+    func options(for part: ResultPart) -> MergeOptions {
+        var options = MergeOptions()
+        (options.origins, options.journal, options.unsynced) = (origins, journal, unsynced)
+        (options.lineage, options.writer, options.mutation) = (
+            lineage, part.writerKey, user.mutation
+        )
+        (options.lineage.attempt, options.protectsAll) = (
+            max(part.attempt ?? 1, 1), isUploadUnknown
+        )
+        if part.isInputs {
+            options.lineage = Lineage(author: "\(task) inputs")
+            options.lineage.submittedNanoseconds = lineage.submittedNanoseconds
+        }
+        options.conflictSuffix += part.share == nil ? "" : "-\(part.writerKey)"
+        return options
     }
 
     /// The options for one merge.
     ///
     /// A running task's files don't get backdated mtimes: they are not a finished build, and file
     /// watchers must see them change.
-    func options(for selection: FileSelection, into destination: String, hasEnded: Bool = true)
+    func options(
+        for part: ResultPart, _ selection: FileSelection, into destination: String, hasEnded: Bool
+    )
         -> MergeOptions
     {
-        var options = selection.mergeOptions
-        options.origins = origins
-        (options.replaced, options.unsynced) = (replacedFiles, unsynced)
-        options.author = author
+        var options = selection.narrowing(options(for: part))
         options.isNamedLink = links.contains
         options.note = { [self] in add($0, canRepeat: hasEnded || selection.subpath.isRoot) }
         if hasEnded {
@@ -94,8 +158,9 @@ final class LocalMerge {
         gitCommand = "client cp \(isInput ? "--inputs " : "")\(task):.git FOLDER"
     }
 
-    /// Notes that a tool's per-run folder was renamed, since another array member used its name.
-    func noteSeparated(_ path: String) {
+    /// Notes that a tool's per-run folder was renamed, since another run or member used its name.
+    func noteSeparated(_ path: String, isOfSweep: Bool) {
+        isSweepSeparated = isOfSweep
         if separated.insert(path).inserted { untoldSeparated.add(path) }
     }
 
@@ -127,12 +192,8 @@ final class LocalMerge {
             marks.deleted.filter { TreePath.taskHome.contains($0) && !$0.isJournal })
     }
 
-    /// Prints what has happened since the last report.
-    func report() {
-        for line in takeReport() { Output.error(line) }
-    }
-
-    func takeReport() -> [String] {
+    private func takeReport() -> [String] {
+        let replacedFolder = replacedFolders.map(user.shown).distinct.joined(separator: " and ")
         var lines = untouched.sorted { $0.key < $1.key }.map(\.value)
         if lines.count > Self.untouchedCountMax {
             lines[Self.untouchedCountMax] = "client: left more such folders as they are"
@@ -177,6 +238,7 @@ final class LocalMerge {
         lines += takeLinesOnParts()
         (replaced, dangling, untouched) = (Examples(), Examples(), [:])
         (withdrawn, companions, isBackdated) = (Examples(), Examples(), false)
+        (replacedFolders, unkept.paths) = ([], Examples())
         return conflicts.take() + lines
     }
 
@@ -195,9 +257,14 @@ final class LocalMerge {
                 "kept \($0.listed(of: deletedInHome.count)), which the task deleted; nothing is deleted outside the project"
             },
             stranded.take(),
+            unkept.paths.text.nonEmpty.map {
+                "'client undo' cannot bring back the old \($0): \(unkept.cause)"
+            },
             outdated.text.nonEmpty.map { "kept \($0), which a later step has written again" },
             untoldSeparated.text.nonEmpty.map {
-                "several members made the same run folder, so the later ones are \($0); \(ConflictLines.apartAdvice)"
+                isSweepSeparated
+                    ? "several members made the same run folder, so the later ones are \($0); \(ConflictLines.apartAdvice)"
+                    : "another run has made the same run folder, so this one's is \($0)"
             },
             retried.text.map { "took the retry's version, and not its failed chunk's, of \($0)" },
             partialParts.nonEmpty.map {
@@ -223,20 +290,23 @@ final class LocalMerge {
         switch note {
         case .replaced(let path, let folder):
             replaced.add(Self.shown(path))
-            replacedFolder = Self.shown(folder)
+            noteBackup(in: folder)
         case .companions(let others, let path, let folder):
             let names = others.map(Self.shown).joined(separator: " and ")
             companions.add("\(names) with the old \(Self.shown(path))")
-            replacedFolder = Self.shown(folder)
+            noteBackup(in: folder)
         case .withdrawn(let path, let folder):
-            withdrawn.add(Self.shown(path))
-            replacedFolder = Self.shown(folder)
+            withdrawn.add(withdrawn.count < Examples.countMax ? user.shown(path) : path)
+            noteBackup(in: folder)
         // Ignore dangling links into `.cache`, which stays on the node: tools link to logs there.
         case .dangling(_, let target) where target.contains("/.cache/"): break
         case .dangling(let path, let target): dangling.add("\(Self.shown(path)) -> \(target)")
         case .unfollowed(let link, let path):
             linkAdvice = linkAdvice ?? (advice(on: Self.shown(link), canRepeat ? path : nil), false)
         case .outdated(let path): outdated.add(Self.shown(path))
+        case .unkept(let path, let cause):
+            unkept.paths.add(Self.shown(path))
+            unkept.cause = cause
         case .backdated: isBackdated = true
         case .partial(let path): partial = path
         case .untouched(let local, let kind, let path):
@@ -252,6 +322,10 @@ final class LocalMerge {
                 + "made; \(upload)to get the "
                 + "task's, run: client cp \(Shell.quoted("\(task):\(path)")) FOLDER"
         }
+    }
+
+    private func noteBackup(in folder: String) {
+        if !replacedFolders.contains(folder) { replacedFolders.append(folder) }
     }
 
     /// Advice on making downloads follow `link`; `path` is the entry to copy again, if any.
@@ -289,6 +363,6 @@ extension MergeOptions {
         self.marks = marks
         downloads = patterns.flatMap { $0.isEmpty ? nil : try? DownloadGlobs($0) }
         guard let local else { return }
-        (comparison, replaced) = (local.comparison, local.comparison.replaced)
+        (comparison, wasSentInPlace) = (local.comparison, local.wasSentInPlace)
     }
 }

@@ -39,14 +39,14 @@ final class PartSharing {
         _ manifest: TreeManifest, _ reader: PartReader, _ source: BlobDownloader
     ) throws {
         guard let (_, indices) = part.share else { return }
-        options.group = options.author
-        options.author += " \(indices)"
+        options.lineage.group = options.lineage.author
+        options.lineage.author += " \(indices)"
         // A merge may overwrite files unchanged since a cutoff time, so cap that time at the
         // download's start. Otherwise, if the task ID's timestamp is in the future, one part could
         // overwrite another's file.
         let start = startNanoseconds
-        options.unchangedSinceNanoseconds =
-            force ? start : options.unchangedSinceNanoseconds.map { min($0, start) }
+        options.lineage.submittedNanoseconds =
+            force ? start : options.lineage.submittedNanoseconds.map { min($0, start) }
         let replaced = try reader.replacedFiles(of: part, manifest)
         options.isExcluded = { [local, isExcluded = options.isExcluded] path in
             if isExcluded(path) { return true }
@@ -73,27 +73,43 @@ final class PartSharing {
         }
     }
 
-    /// Renames a tool's per-run output folder if another array member used the same name.
+    /// Renames a tool's per-run output folder if another array member or run used the same name.
     func separateRunFolders(
         _ options: inout MergeOptions, of part: ResultPart, in destination: Download.Destination,
         _ manifest: TreeManifest, _ source: BlobDownloader
     ) throws {
-        guard !isApart, let member = part.members(in: task)?.prefix(while: \.isNumber) else {
-            return
+        let found = try runFolders.find(in: manifest, source, below: options.subpath).filter {
+            !options.isExcluded($0)
         }
+        guard !found.isEmpty else { return }
+        let member = isApart ? nil : part.members(in: task)?.prefix(while: \.isNumber)
         let sweep = task.array?.retryOf?.first ?? task.member?.array ?? task.id
-        let taken = try runFolders.taken(
-            in: manifest, source, below: options.subpath, by: "\(member)",
-            of: "\(sweep) \(LocalPath(destination.path).destination)", local.origins
-        ).filter { !options.isExcluded($0) }
-        guard !taken.isEmpty else { return }
-        if part.share == nil { options.conflictSuffix += "-\(member)" }
-        if taken.contains(options.subpath) {
-            guard !options.takesContent, !destination.namesCopy else { return }
-            options.name = (options.name ?? options.subpath.name) + options.conflictSuffix.utf8
+        // Claim the local path, which a copy of one subfolder shares with a copy of all results.
+        let place = "\(sweep) \(local.user.real(destination.path))"
+        let depth = max(LocalPath("\(options.subpath)").names.count - 1, 0)
+        var (own, suffixes) = (options, [TreePath: String]())
+        own.lineage.ancestors += [sweep] + (member.map { ["\(sweep)_\($0)"] } ?? [])
+        for folder in found
+        where folder != options.subpath || !options.takesContent && !destination.namesCopy {
+            let path = LocalPath("\(folder)").names.dropFirst(depth).joined(separator: "/")
+            // The member that is downloaded first keeps the name, also in later downloads.
+            let usual =
+                member.flatMap {
+                    local.origins.claim("\(place)/\(path)", as: "\($0)") ? nil : ".task-\($0)"
+                } ?? ""
+            let isForeign =
+                !destination.force && own.isForeign(folder, suffix: usual, in: destination.path)
+            let unique = ".task-\(sweep.suffix(12))" + (member.map { "-\($0)" } ?? "")
+            guard let suffix = isForeign ? unique : usual.nonEmpty else { continue }
+            suffixes[folder] = suffix
+            local.noteSeparated(HomeTargets.shown(folder) + suffix, isOfSweep: !usual.isEmpty)
         }
-        (options.separateFolders, options.cache) = (taken.filter { $0 != options.subpath }, nil)
-        for path in taken { local.noteSeparated(HomeTargets.shown(path) + options.conflictSuffix) }
+        guard !suffixes.isEmpty else { return }
+        if part.share == nil, let member { options.conflictSuffix += "-\(member)" }
+        if let suffix = suffixes.removeValue(forKey: options.subpath) {
+            options.name = (options.name ?? options.subpath.name) + suffix.utf8
+        }
+        (options.separateFolders, options.cache) = (suffixes, nil)
     }
 
     /// Waits until the coarse clock used for file timestamps ticks, and returns the new time in

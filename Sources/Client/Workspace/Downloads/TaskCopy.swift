@@ -104,6 +104,10 @@ package struct TaskCopy {
         }
         var place = Download.Destination(
             path: destination, isApart: isApart, home: homeTargets(of: task))
+        (place.force, place.needsAll) = (force, true)
+        if destination != "-", from == nil, attempt == nil, !isInputs, follows || task.isTerminal {
+            place.resumeFollowing(task, path: path)
+        }
         guard follows, !task.isTerminal, task.spec?.files != nil else {
             return try await copy(task, to: place)
         }
@@ -182,7 +186,7 @@ package struct TaskCopy {
             Output.notice("the members of a chunk share their files, so each chunk gets one folder")
         }
         let download = Download(
-            .init(path), of: task, for: isInputs ? .inputs(force: force) : .copy(force: force),
+            .init(path), of: task,
             into: place, api)
         download.reader.interruption.begin()
         let bar = LiveLine()
@@ -200,7 +204,10 @@ package struct TaskCopy {
         guard !download.isIncomplete, results.retry?.isIncomplete != true else {
             throw ClientExit(1)
         }
-        guard download.copiedCount > 0 || comparison?.comparison.hasDeletions == true else {
+        guard
+            download.copiedCount > 0 || comparison?.comparison?.hasDeletions == true
+                || place.rounds != nil && path.isEmpty
+        else {
             throw results.absence
         }
         try comparison?.finish()

@@ -1,55 +1,50 @@
 import Console
 import ControlAPI
 import FileTrees
-import Model
-import Synchronization
 
-/// The state shared by the periodic downloads of `--follow` and the final download of the results.
+/// The rules of `--follow`, which leave the folder as an unfollowed run would.
 ///
-/// Only code that holds `local.writing` may call its methods.
-final class FollowedFiles: @unchecked Sendable {
+/// Rounds make no conflict copies, and what the task removes again is taken back.
+final class FollowedFiles: Rounds, @unchecked Sendable {
     let local: LocalMerge
-    /// Whether the destination is the new name of the copy, rather than a folder to copy into.
-    ///
-    /// This is decided before the first download.
-    let isRenaming: Bool
-    /// Tells a `--follow` download in progress to stop.
-    let isHalted = Atomic(false)
 
-    private let interim: InterimFiles
+    /// The ranks or chunks whose open files are from a client that has died, and may be long in use.
+    private var inherited: Set<Int>
     /// The ranks or chunks whose final results have arrived, which no late snapshot may overwrite.
     private var settled: Set<Int> = []
+    private var postponed: Set<String> = []
+    private var untold = PathTally()
 
-    init(of task: String, into destination: Download.Destination) {
-        local = LocalMerge(of: task, records: destination.records())
-        interim = InterimFiles(local.origins)
-        isRenaming = destination.namesCopy
-    }
+    init(_ local: LocalMerge) { (self.local, inherited) = (local, Set(local.journal.openWriters)) }
 
-    /// Whether any file from a snapshot has not yet been reconciled with the final results.
-    var hasLeftovers: Bool { !interim.openWriters.isEmpty }
-
-    /// Lists the files newly deferred to the final download; each is listed only once.
-    func takeWithheld() -> String? { interim.takeWithheld() }
-
-    /// Removes the local copies of files that a running rank or chunk has deleted.
-    ///
-    /// It does nothing and returns `false` if the part's final results have already arrived.
     func begin(_ part: ResultPart, _ reader: PartReader) throws -> Bool {
-        guard !settled.contains(part.writerKey) else { return false }
-        try withdraw(missingFrom: part, reader)
+        if !part.isRound {
+            settled.insert(part.writerKey)
+            guard Self.isComplete(part) else { return true }
+        } else if settled.contains(part.writerKey) {
+            return false
+        }
+        let (options, isInherited) = (
+            local.options(for: part), inherited.remove(part.writerKey) != nil
+        )
+        let listing = try part.files.map(reader.open).map {
+            try FileListing($0.tree.digest, from: $1)
+        }
+        if !isInherited { MergeRound.reclaimDatabases(options) }
+        try MergeRound.withdraw(missingFrom: listing ?? FileListing(), options, comparesModes: true)
+        { _ in
+            isInherited
+        }
         return true
     }
 
-    /// Writes the changes in a snapshot of a running task, rank or chunk.
-    func merge(
-        _ part: ResultPart, _ manifest: TreeManifest, _ source: BlobDownloader, into path: String,
-        options: MergeOptions
-    ) throws {
-        var options = options
-        // Record the whole task as the author of these files, so that the results of any rank or
-        // chunk can replace them.
-        options.author = options.group ?? options.author
+    func adjust(
+        _ options: inout MergeOptions, for part: ResultPart, of task: TaskView, into path: String,
+        _ listing: () throws -> FileListing
+    ) throws -> UInt64? {
+        guard part.isRound else { return nil }
+        // The whole task is the author of these files, so that any rank's or chunk's results replace them.
+        (options.lineage.author, options.unsynced) = (task.id, nil)
         options.note = { [note = options.note] in
             switch $0 {
             // Leave these notes for the final download to report.
@@ -57,32 +52,46 @@ final class FollowedFiles: @unchecked Sendable {
             default: note($0)
             }
         }
-        try interim.merge(
-            manifest, from: source, into: path, of: part.writerKey,
-            attempt: part.attempt?.description,
-            options: options)
+        let marks = options.marks
+        return MergeRound.begin(
+            &options, try listing(), into: path, postpone: postpone,
+            isWanted: {
+                $0.kind == .folder || marks.isMade($0.path)
+            })
     }
 
-    /// Marks a part as final, and removes previously downloaded files that are not in the part's
-    /// final results.
-    ///
-    /// It removes nothing if the final results are incomplete.
-    func settle(_ part: ResultPart, _ reader: PartReader) throws {
-        settled.insert(part.writerKey)
-        guard part.files != nil || part.hasExited, part.loss == nil, part.unstored == nil,
-            part.notice == nil
-        else { return }
-        try withdraw(missingFrom: part, reader)
-        interim.release(part.writerKey)
+    func end(_ part: ResultPart) {
+        if !part.isRound, Self.isComplete(part) { local.journal.release(part.writerKey) }
     }
 
-    private func withdraw(missingFrom part: ResultPart, _ reader: PartReader) throws {
-        let listing = try part.files.map(reader.open).map {
-            try FileListing($0.tree.digest, from: $1)
+    func takeNotice(of task: TaskView, isLast: Bool) -> String? {
+        guard !isLast else {
+            return local.journal.openWriters.isEmpty
+                ? nil
+                : "kept the files that came during the run, though no final version has followed them"
         }
-        try interim.withdraw(
-            of: part.writerKey, missingFrom: listing ?? FileListing(),
-            attempt: part.attempt?.description
-        ) { local.add($0, canRepeat: false) }
+        defer { untold = PathTally() }
+        return untold.text.map {
+            "\($0) will come at the end, since another version has that name here"
+                + (task.array == nil ? "" : "; \(ConflictLines.apartAdvice)")
+        }
+    }
+
+    private func postpone(_ path: String) {
+        if postponed.insert(path).inserted { untold.add(Array(LocalMerge.shown(path).utf8)) }
+    }
+
+    /// Whether a part has all that its task has left, so that what it lacks was removed.
+    private static func isComplete(_ part: ResultPart) -> Bool {
+        (part.files != nil || part.hasExited) && part.loss == nil && part.unstored == nil
+            && !part.isCheckpoint
+    }
+}
+
+extension Download.Destination {
+    /// Makes a download finish what a client began that died while it followed the same files.
+    mutating func resumeFollowing(_ task: TaskView, path: String) {
+        let local = LocalMerge(of: task, path: path, into: self, resumes: true)
+        if !local.journal.openWriters.isEmpty { rounds = FollowedFiles(local) }
     }
 }

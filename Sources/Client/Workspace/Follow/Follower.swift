@@ -27,11 +27,13 @@ package struct Follower: Sendable {
         into destination: inout Download.Destination, _ api: BlobAPI
     ) {
         (self.task, self.path, self.takesEnded) = (task, path, takesEnded)
-        destination.followed = FollowedFiles(of: task.id, into: destination)
+        if destination.rounds == nil {
+            destination.rounds = FollowedFiles(LocalMerge(of: task, path: path, into: destination))
+        }
         var own = destination
         (own.comparison, own.cache) = (nil, nil)
         download = Download(
-            path.isEmpty ? .all(patterns: patterns) : .path(path), of: task, for: .follow,
+            path.isEmpty ? .all(patterns: patterns) : .path(path), of: task,
             into: own,
             BlobAPI(api.connection.following([task])))
     }
@@ -94,7 +96,7 @@ package struct Follower: Sendable {
         }
         guard let signal = interruption.signal else { return }
         throw ClientFailure(
-            "stopped following; the task goes on, and the files that have arrived stay even if it removes them",
+            "stopped following; the task goes on, and a later 'client cp' brings its files up to date",
             code: 128 + signal)
     }
 

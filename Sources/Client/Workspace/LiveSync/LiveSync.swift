@@ -21,7 +21,7 @@ package struct LiveSync: Sendable {
 
     init(_ files: LiveSyncFiles, ending: FileReturn) {
         (self.files, self.ending) = (files, ending)
-        self.ending.destination.liveSync = files
+        self.ending.destination.rounds = files
     }
 
     /// Downloads until it is canceled, and returns only when nothing is being written any more.
@@ -65,10 +65,13 @@ package struct LiveSync: Sendable {
         guard let newest = task.checkpoint, files.lacks(newest), !(onlyWithdraws && files.isEmpty)
         else { return nil }
         var destination = ending.destination
-        destination.comparison = nil
+        (destination.comparison, destination.home) = (nil, nil)
         let download = Download(
-            .all(patterns: ending.patterns), of: task, for: .liveSync, into: destination, api)
-        let (part, reader) = (ResultPart(writer: .task, files: newest.files), download.reader)
+            .all(patterns: ending.patterns), of: task, into: destination, api)
+        var round = ResultPart(writer: .task, files: newest.files, isRound: true)
+        // The home's files come only with the results.
+        if ending.destination.home?.staysInside == false { round.omission.folders = [.taskHome] }
+        let (part, reader) = (round, download.reader)
         do {
             try await reporting(code: 125) {
                 try await withTaskCancellationHandler {

@@ -3,17 +3,17 @@ import ControlAPI
 import FileTrees
 import Model
 
-/// State shared by live sync and the task's final download; the two never run concurrently.
-final class LiveSyncFiles: @unchecked Sendable {
-    private(set) var local: LocalMerge
-    private var history = MergeHistory()
+/// The rules of live sync, which the task's final download continues; the two never run concurrently.
+///
+/// A file that is edited on both sides gets one conflict copy, and what the task removes is backed up.
+final class LiveSyncFiles: Rounds, @unchecked Sendable {
+    let local: LocalMerge
 
     private let task: String
-    private let folder: String
-    private let inputs: TreeView?
     private let patterns: [String]
     private let namedFolders: [TreePath]
-    private let records: UploadCacheFolder?
+    /// The author of the synced files; attempts that continue each other's files share one.
+    private var author: String
     /// The newest checkpoint downloaded so far.
     private var merged: CheckpointView?
     /// The fencing token of the latest attempt that is known to have started.
@@ -23,22 +23,16 @@ final class LiveSyncFiles: @unchecked Sendable {
     /// The conflicts already reported, at most one per file.
     private var conflicts: Set<MergeConflict> = []
 
-    /// Creates the state of live sync; `inputs` is the tree that was uploaded from `folder`.
-    ///
-    /// `patterns` come from `--download`, and `namedFolders` from `--checkpoint`.
-    init(
-        of task: String, in folder: String = ".", inputs: TreeView? = nil, patterns: [String],
-        namedFolders: [String],
-        records: UploadCacheFolder?
-    ) {
-        (self.task, self.folder, self.patterns, self.records) = (task, folder, patterns, records)
-        self.inputs = inputs
-        self.namedFolders = namedFolders.compactMap { try? TreePath($0) }.filter { !$0.isRoot }
-        local = LocalMerge(of: task, records: records)
+    /// Creates the state of live sync; `patterns` come from `--download`.
+    init(of task: TaskView, into destination: Download.Destination, patterns: [String]) {
+        (self.task, author, self.patterns) = (task.id, task.id, patterns)
+        namedFolders = (task.spec?.checkpointFolders ?? []).compactMap { try? TreePath($0) }.filter
+        { !$0.isRoot }
+        local = LocalMerge(of: task, into: destination)
     }
 
     /// Whether no file has been synced yet.
-    var isEmpty: Bool { history.isEmpty }
+    var isEmpty: Bool { local.journal.openWriters.isEmpty }
 
     func lacks(_ checkpoint: CheckpointView) -> Bool { checkpoint.files != merged?.files }
 
@@ -48,7 +42,7 @@ final class LiveSyncFiles: @unchecked Sendable {
         return !isFailing
     }
 
-    /// Resets the sync history if an attempt resumed from a checkpoint older than the synced files.
+    /// Starts over if an attempt resumed from a checkpoint older than the synced files.
     ///
     /// The attempt lacks the newer changes, so the synced files are then protected like user edits.
     func heedAttempts(of view: TaskView) {
@@ -58,8 +52,8 @@ final class LiveSyncFiles: @unchecked Sendable {
         guard latest.began?.caveat != nil, let time = merged.flatMap({ WallTime(api: $0.time) }),
             latest.began?.checkpoint.flatMap({ WallTime(api: $0) }).map({ $0 < time }) ?? true
         else { return }
-        local = LocalMerge(of: task, records: records, author: "\(task) \(latest.token)")
-        history = MergeHistory()
+        author = "\(task) \(latest.token)"
+        try? local.journal.locked { local.journal.release(0) }
     }
 
     /// Records a checkpoint as merged, and warns of files that its attempt left unfinished (blocking).
@@ -80,74 +74,49 @@ final class LiveSyncFiles: @unchecked Sendable {
         if toldAttempts.insert(finding.attempt).inserted { Output.error(finding.line(of: task)) }
     }
 
-    /// Excludes the files that are already synced from a merge; returns the size of the rest.
-    func narrow(
-        _ options: inout MergeOptions, to manifest: TreeManifest, _ source: BlobDownloader,
-        of view: TaskView
-    ) throws -> UInt64 {
-        // Don't filter final outputs: the node has applied the patterns, and added symlink targets.
-        let isOutputs = try view.outputs?.files?.tree().digest == manifest.tree.digest
-        let globs = isOutputs || patterns.isEmpty ? nil : try DownloadGlobs(patterns)
-        let (isExcluded, isBackdated) = (options.isExcluded, options.editNanoseconds != nil)
-        let changes = try history.changes(in: manifest, from: source) { entry in
-            !isExcluded(entry.path)
-                && globs?.matches(entry.path, isFolder: entry.kind == .folder) != false
-        } isDue: { path in
-            view.isTerminal && (isBackdated || !MergeHistory.exists(path, in: folder))
-        }
-        options.history = history
+    func begin(_ part: ResultPart, _ reader: PartReader) -> Bool { true }
+
+    func adjust(
+        _ options: inout MergeOptions, for part: ResultPart, of view: TaskView, into path: String,
+        _ listing: () throws -> FileListing
+    ) throws -> UInt64? {
+        guard options.subpath.isRoot else { return nil }
+        (options.lineage.author, options.lineage.attempt) = (author, 1)
         options.note = { [note = options.note] in
             // Every merge skips the same folders, so report them only in the last merge.
             if case .untouched = $0, !view.isTerminal { return }
             note($0)
         }
-        options.isExcluded = { !changes.paths.contains($0) }
-        return changes.sizeBytes
+        // Each save of a file repeats its conflict.
+        options.conflict = { [self, report = options.conflict] in
+            if conflicts.insert($0).inserted { report($0) }
+        }
+        // Don't filter final outputs: the node has applied the patterns, and added symlink targets.
+        let globs =
+            view.outputs?.files == part.files || patterns.isEmpty
+            ? nil : try DownloadGlobs(patterns)
+        let isBackdated = options.editNanoseconds != nil
+        return MergeRound.begin(
+            &options, try listing(), into: path,
+            isWanted: { globs?.matches($0.path, isFolder: $0.kind == .folder) != false },
+            isDue: { view.isTerminal && (isBackdated || !$0.exists(in: path)) })
     }
 
-    /// Records a conflict and returns whether it is new, since each save of a file repeats its
-    /// conflict.
-    func isNews(_ conflict: MergeConflict) -> Bool { conflicts.insert(conflict).inserted }
+    func end(_ part: ResultPart) { if !part.isRound { local.journal.release(0) } }
 
-    /// Undoes the sync of each file that the task has since deleted: restores the uploaded version,
-    /// or else removes the local file.
-    ///
-    /// Blocks the calling thread.
+    func takeNotice(of task: TaskView, isLast: Bool) -> String? { nil }
+
+    /// Takes back the sync of each file that the task has since deleted; blocks the calling thread.
     func withdraw(
         missingFrom manifest: TreeManifest, _ source: BlobDownloader, _ reader: PartReader
     ) throws {
-        let gone = try history.changes(in: manifest, from: source) { _ in false }.gone
-        guard !gone.isEmpty else { return }
-        let selection = try FileSelection(.all(patterns: patterns), in: manifest, from: source)
-        let options = local.options(for: selection, into: folder, hasEnded: false)
-        // Delete old files in checkpoint folders outright: backups would fill the disk.
-        func isNamed(_ path: TreePath) -> Bool { namedFolders.contains { $0.contains(path) } }
-        let ours = gone.filter { !isNamed($0) && history.isUnchanged($0, in: folder, options) }
-        let restored = try restoreSent(among: Set(ours), options, reader)
-        for path in gone {
-            if restored.contains(path) {
-                history.forget(path)
-            } else {
-                try history.withdraw(path, from: folder, keeps: !isNamed(path), options)
+        let listing = try FileListing(manifest.tree.digest, from: source)
+        let options = local.options(for: ResultPart(writer: .task))
+        try local.changing(until: reader.interruption) {
+            // Delete old files in checkpoint folders outright: backups would fill the disk.
+            try MergeRound.withdraw(missingFrom: listing, options, comparesModes: false) { path in
+                !namedFolders.contains { $0.contains(path) }
             }
         }
-    }
-
-    /// Restores the uploaded versions of `paths`, if any; returns the restored files and their
-    /// folders.
-    private func restoreSent(
-        among paths: Set<TreePath>, _ options: MergeOptions, _ reader: PartReader
-    ) throws -> Set<TreePath> {
-        guard !paths.isEmpty, let inputs else { return [] }
-        let (manifest, source) = try reader.open(inputs)
-        let sent = try MergeHistory().changes(in: manifest, from: source) {
-            $0.kind != .folder && paths.contains($0.path)
-        }.paths
-        guard !sent.isEmpty else { return [] }
-        var options = options
-        options.isExcluded = { !sent.contains($0) }
-        options.keepsAllReplaced = true
-        try TreeUnpacker.merge(manifest.tree.digest, from: source, into: folder, options: options)
-        return sent
     }
 }

@@ -36,6 +36,12 @@ package struct ResultPart: Sendable {
     /// Whether the program ran to its exit, in which case a part without files means that the
     /// program wrote none.
     var hasExited = false
+    /// Whether a checkpoint stands in for the outputs.
+    var isCheckpoint = false
+    /// Whether the files are provisional, since `--follow` or live sync brings them during the run.
+    var isRound = false
+    /// Whether the files are those that were sent to the task.
+    var isInputs = false
 
     /// Identifies the part across retries: its rank, its chunk's first array index, or else 0.
     var writerKey: Int { share.flatMap { Int($0.indices.prefix(while: \.isNumber)) } ?? 0 }
@@ -61,13 +67,13 @@ package struct ResultPart: Sendable {
 
     /// The digest by which the cluster knows the result; `nil` if this part is only a subset of it.
     var resultDigest: BlobDigest? {
-        guard !isExcerpt else { return nil }
+        guard !isExcerpt, !isRound else { return nil }
         return unstored?.kept.flatMap { BlobDigest($0.name) } ?? (try? files?.tree().digest)
     }
 
     /// Takes a checkpoint's tree in place of the outputs.
     mutating func replaceFiles(by checkpoint: CheckpointView) {
-        (files, omission, unstored) = (checkpoint.files, checkpoint.marks, nil)
+        (files, omission, unstored, isCheckpoint) = (checkpoint.files, checkpoint.marks, nil, true)
     }
 }
 

@@ -41,7 +41,7 @@ struct TaskResults {
         snapshots = FolderSnapshots(of: task.id, path: choice.path, api.connection)
         if choice.isInputs {
             let files = try await api.connection.inputs(of: task.id)
-            parts = [ResultPart(writer: .task, files: files, isExcerpt: true)]
+            parts = [ResultPart(writer: .task, files: files, isExcerpt: true, isInputs: true)]
         } else if let name = choice.checkpoint {
             take(try task.checkpoint(named: name, api.connection))
         } else if choice.runPatterns == nil, task.spec?.files == nil, task.outputs?.files == nil {
@@ -135,6 +135,7 @@ struct TaskResults {
         for (rank, outputs) in try task.outputs(ofAttempt: number, api.connection).enumerated()
         where choice.rank ?? rank == rank {
             var part = ResultPart(task.ranks == nil ? .task : .rank(rank), outputs)
+            part.attempt = number
             if outputs.kept != nil {
                 // A folder kept on the node is newer than the checkpoints, so copy all of it.
                 part.loss = outputs.attemptLoss
@@ -242,7 +243,10 @@ struct TaskResults {
         {
             let time = CheckpointText.time(of: newest, now: .now)
             let notice = "copying the checkpoint folders from the checkpoint of \(time)"
-            parts.insert(ResultPart(writer: .rank(0), files: newest.files, notice: notice), at: 0)
+            parts.insert(
+                ResultPart(
+                    writer: .rank(0), files: newest.files, notice: notice, isCheckpoint: true),
+                at: 0)
         }
         for index in parts.indices.dropFirst() { parts[index].omission = omission }
     }

@@ -65,23 +65,22 @@ package struct FileSubmission {
     package var follows: Bool { files.follows }
 
     private var comparison: LocalComparison? {
-        guard files.returnsFiles, let id = plain.id else { return nil }
-        let local = LocalComparison(
-            of: id, in: files.top, patterns: plain.spec.files?.download ?? [],
-            isWhole: files.here && !request.spec.hasSteps,
-            deletes: plain.spec.delete == true, records: UploadCacheFolder())
-        local.comparison.wasSentInPlace = wasSentInPlace
-        return local
+        guard files.returnsFiles else { return nil }
+        return LocalComparison(
+            in: files.top, patterns: plain.spec.files?.download ?? [],
+            isWhole: files.here && !request.spec.hasSteps, deletes: plain.spec.delete == true,
+            wasSentInPlace: wasSentInPlace)
     }
 
     /// The live sync that downloads files while the task runs; `nil` unless it was enabled.
     package func liveSync(of task: TaskView) -> LiveSync? {
         guard request.spec.desk == true, !follows else { return nil }
-        let files = LiveSyncFiles(
-            of: task.id, in: files.top, inputs: request.spec.files?.inputs,
-            patterns: plain.spec.files?.download ?? [],
-            namedFolders: plain.spec.checkpointFolders, records: UploadCacheFolder())
-        return LiveSync(files, ending: fileReturn)
+        var whole = task
+        whole.spec = task.spec ?? request.spec
+        let ending = fileReturn
+        return LiveSync(
+            LiveSyncFiles(of: whole, into: ending.destination, patterns: ending.patterns),
+            ending: ending)
     }
 
     /// Uploads the files and any array entries; the task is created only by `submit`.

@@ -23,7 +23,7 @@ package struct UploadCacheFolder {
     private let dataPath: String
 
     /// Locates the folder of upload caches, and creates it if it is missing.
-    package init?(_ environment: [String: String] = ProcessInfo.processInfo.environment) {
+    package init?(_ environment: [String: String] = LocalUser.current.variables) {
         guard let base = LocalPath.base("XDG_CACHE_HOME", or: ".cache", environment) else {
             return nil
         }
@@ -64,7 +64,7 @@ package struct UploadCacheFolder {
     }
 
     /// Copies a task's upload record to its retry.
-    package func copyRecord(of task: String, for retry: String) {
+    func copyRecord(of task: String, for retry: String) {
         if let sent = record(of: task) { record(sent, for: retry) }
     }
 

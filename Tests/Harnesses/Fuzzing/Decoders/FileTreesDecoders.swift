@@ -27,6 +27,15 @@ enum FileTreesDecoders {
             for stamp in try StampFrame.stamps(in: bytes) { frame.append(stamp) }
             return frame.content
         },
+        ByteDecoder("FileTrees.JournalFile", .settled) { bytes in
+            let (header, entries) = try JournalFile.decode(bytes)
+            return JournalFile.encode(header, entries)
+        },
+        ByteDecoder("FileTrees.JournalEntry", .settled) { bytes in
+            var (reader, writer) = (ByteReader(bytes), ByteWriter())
+            try JournalEntry(from: &reader).encode(into: &writer)
+            return writer.bytes
+        },
         ByteDecoder("FileTrees.IgnoreFile", .unwritten) { bytes in
             let lines = (IgnoreFile.lines(ofText: bytes) ?? []).map { $0[...] }
             let names = bytes.prefix(256).split { $0 == .slash || $0 == .newline }

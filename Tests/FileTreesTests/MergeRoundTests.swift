@@ -4,12 +4,13 @@ import Testing
 @testable import FileTrees
 
 /// Repeated downloads from one running task are consistent, and lose none of the user's edits.
-@Suite(.needsCore, .timeLimit(.minutes(30))) struct MergeHistoryTests {
+@Suite(.needsCore, .timeLimit(.minutes(30))) struct MergeRoundTests {
     private let trip: RoundTrip
-    private let history = MergeHistory()
+    private let history: ChangeJournal
 
     init() throws {
         trip = try RoundTrip()
+        history = trip.newJournal()
         try trip.local("echo 0 > f")
         try trip.send()
     }

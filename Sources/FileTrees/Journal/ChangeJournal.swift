@@ -1,0 +1,224 @@
+import Glibc
+
+/// Records each change that one download makes to the user's files, and keeps what it replaces.
+///
+/// A change is recorded before it is made. All rounds of a running task and its final results are one
+/// download, which keeps each path's version from before the first of them. Source: decision 121.
+package final class ChangeJournal {
+    /// Called with each notice for the user.
+    package var note: (MergeNote) -> Void = { _ in }
+    /// What each rank or chunk had at its last round; forgetting it only costs a comparison.
+    var offers: [Int: [TreePath: MergeRound.Offer]] = [:]
+    /// The databases from rounds that a local reader has changed, and that later rounds may back up.
+    var reclaimed: Set<FileStatus> = []
+
+    private let folder: JournalFolder?
+    private let header: JournalHeader
+    private let backups = ReplacedFiles()
+    private let versions: KeptVersions?
+    private var log: JournalLog
+    /// The folder of the latest change, and its real path.
+    private var latest: (folder: Descriptor, path: TreePath)?
+
+    /// Begins a download's journal; without a `folder`, nothing is kept for `undo`.
+    ///
+    /// With `resumes`, it continues the journal of a client that died while it followed the same files.
+    package init(
+        in folder: JournalFolder? = nil, _ header: JournalHeader = JournalHeader(),
+        resumes: Bool = false
+    ) {
+        let unfinished = (resumes ? folder?.files(of: header.task) : nil)?.first { file in
+            guard let other = file.header, (other.task, other.top) == (header.task, header.top),
+                header.path.isEmpty || header.path == other.path
+            else { return false }
+            return file.entries.values.contains { $0.round != nil }
+        }
+        let file = unfinished ?? folder?.newFile(of: header.task)
+        (self.folder, self.header, log) = (folder, header, JournalLog(file, header))
+        versions = folder.flatMap { all in file.map { .init(in: all, of: $0, root: header.root) } }
+        _ = log.begin()
+    }
+
+    // MARK: Batches
+
+    /// Runs `body` while no other client changes the destination; calls `wait` until then.
+    package func locked<Value>(wait: () throws -> Void = {}, _ body: () throws -> Value) throws
+        -> Value
+    {
+        let lock = try folder?.lock(header.root, wait: wait)
+        if log.begin() { offers = [:] }
+        defer {
+            log.end()
+            versions?.close()
+            latest = nil
+            withExtendedLifetime(lock) {}
+        }
+        return try body()
+    }
+
+    /// Flushes the journal to the disk, and removes old versions if that is due.
+    package func sync() {
+        guard log.sync() else { return }
+        for path in versions?.prune() ?? [] {
+            note(.unkept(path, cause: "the disk has too little room"))
+        }
+    }
+
+    /// Removes kept versions from a full disk; `false` if it has none.
+    package func makeRoom(in destination: String) -> Bool {
+        versions?.makeRoom(in: destination) ?? false
+    }
+
+    // MARK: Changes
+
+    /// Begins a change that loses nothing; `record` completes it.
+    func draft(_ file: LocalFile, being local: FileStatus?) -> JournalEntry {
+        if latest?.folder !== file.folder.file {
+            let path = file.folder.realPath ?? TreePath(real: Files.realPath(file.folder.localPath))
+            latest = (file.folder.file, path)
+        }
+        let path = (latest?.path ?? .root).appending(file.name[...])
+        if var entry = log.entry(at: path, having: local), !entry.isTakenBack {
+            let isOurs = local.map(entry.leaves) == true
+            if isOurs || entry.version != .inPlace && entry.before != nil {
+                entry.previous = isOurs ? local : nil
+                return entry
+            }
+        }
+        return JournalEntry(
+            path: path, before: local, version: local == nil ? .nowhere : .inPlace, previous: local)
+    }
+
+    /// Begins a change that replaces or removes a file or link, by keeping that.
+    ///
+    /// - Parameters:
+    ///   - file: The file or link.
+    ///   - local: Its status.
+    ///   - place: Where it goes in `.magpie/replaced`; with `nil`, it is only kept for `undo`.
+    ///   - isRound: Whether a later round may have to put it back.
+    /// - Returns: The entry for `record`, and the folder of the backup, if one was made.
+    /// - Throws: If a backup has failed.
+    func keep(
+        _ file: LocalFile, being local: FileStatus, at place: ReplacedFiles.Place?,
+        isRound: Bool = false
+    ) throws(FileTreeError) -> (entry: JournalEntry, folder: String?) {
+        var entry = draft(file, being: local)
+        if place == nil, entry.version == .inPlace {
+            var failure = log.prepare() ? nil : log.failure
+            do throws(FileTreeError) {
+                if failure == nil, let path = try versions?.keep(file, being: local) {
+                    entry.version = .kept(path)
+                    return (entry, nil)
+                }
+            } catch {
+                failure = error
+            }
+            guard isRound else {
+                if let failure { note(.unkept(file.path, cause: "\(failure)")) }
+                entry.version = .nowhere
+                return (entry, nil)
+            }
+        } else if place == nil, entry.previous != nil {
+            // This download has brought that version itself.
+            return (entry, nil)
+        }
+        let folder = try backUp(file, at: place ?? header.backup(of: entry.path), for: &entry)
+        return (entry, folder)
+    }
+
+    /// Puts a file into `.magpie/replaced`, and returns the folder; `copies` lets it grow in place.
+    func backUp(
+        _ file: LocalFile, at place: ReplacedFiles.Place, copies: Bool = false,
+        for entry: inout JournalEntry
+    ) throws(FileTreeError) -> String {
+        let (backup, folder) = try backups.keep(file, at: place, copies: copies)
+        if entry.version == .inPlace {
+            entry.version =
+                backup.folder.realPath.map { .kept($0.appending(backup.name[...])) } ?? .nowhere
+        }
+        return folder
+    }
+
+    /// Records what a change is about to leave.
+    func record(_ draft: JournalEntry, leaving after: FileStatus?, round: JournalEntry.Round?) {
+        var entry = draft
+        (entry.after, entry.round) = (after, round)
+        if entry.version == .inPlace, entry.before?.kind != .folder { entry.isAltered = true }
+        log.add(entry)
+    }
+
+    /// Removes a file or link that has not changed since `local`, after keeping it as `keep` does.
+    func remove(_ file: LocalFile, being local: FileStatus, to place: ReplacedFiles.Place?)
+        throws(FileTreeError) -> (isRemoved: Bool, folder: String?)
+    {
+        let (entry, folder) = try keep(file, being: local, at: place)
+        guard file.isStill(local) else { return (false, nil) }
+        record(entry, leaving: nil, round: nil)
+        try file.remove()
+        return (true, folder)
+    }
+
+    /// Removes a folder if it is empty.
+    @discardableResult
+    func removeFolder(_ folder: LocalFile) -> Bool {
+        var entry = draft(folder, being: folder.status)
+        guard entry.previous?.kind == .folder, (try? folder.remove()) != nil else { return false }
+        if entry.version == .inPlace { entry.version = .nowhere }
+        record(entry, leaving: nil, round: nil)
+        return true
+    }
+
+    func noteCreated(_ folder: LocalFile, round: JournalEntry.Round?) {
+        record(draft(folder, being: nil), leaving: folder.status, round: round)
+    }
+
+    /// The entry whose change has left this very file.
+    func entry(leaving local: FileStatus) -> JournalEntry? { log.entry(leaving: local) }
+
+    // MARK: Rounds
+
+    /// The ranks or chunks whose rounds have brought entries that are not final yet.
+    package var openWriters: [Int] { log.open.filter { !$1.isEmpty }.map(\.key) }
+
+    /// The entries from the rounds of a rank or chunk; a folder comes after its content.
+    func openEntries(of writer: Int) -> [JournalEntry] {
+        (log.open[writer] ?? []).sorted(by: >).compactMap { log.entries[$0] }
+    }
+
+    /// Declares the files from the rounds of a rank or chunk final.
+    package func release(_ writer: Int) {
+        offers[writer] = nil
+        openEntries(of: writer).forEach(release)
+    }
+
+    /// Takes back what rounds have done to a path, unless the user has changed it since.
+    func takeBack(_ entry: JournalEntry, keeps: Bool, _ origins: FileOrigins) throws(FileTreeError)
+    {
+        guard let reversal = Reversal(entry), let local = reversal.file.status,
+            local.isSameFile(as: entry.after) || local.isSameFile(as: entry.previous)
+                || reclaimed.contains(local)
+        else { return release(entry) }
+        guard entry.hasOldVersion else {
+            note(.unkept(reversal.file.path, cause: "it has expired, so the running task's stays"))
+            return release(entry)
+        }
+        if local.kind == .folder {
+            guard (try? reversal.file.remove()) != nil else { return release(entry) }
+        } else if keeps || !origins.wasDownloaded(local), entry.changesContent {
+            let folder = try backups.keep(reversal.file, at: header.backup(of: entry.path)).folder
+            note(.withdrawn(reversal.file.path, keptIn: folder))
+        }
+        try reversal.run(origins)
+        if case .kept(let path) = entry.version { versions?.forget(path) }
+        log.add(
+            JournalEntry(
+                path: entry.path, before: entry.before, version: .inPlace,
+                after: reversal.file.status))
+    }
+
+    private func release(_ entry: JournalEntry) {
+        var entry = entry
+        entry.round = nil
+        log.add(entry)
+    }
+}

@@ -1,0 +1,59 @@
+import Glibc
+
+/// Puts one path back as it was before a download.
+struct Reversal {
+    let file: LocalFile
+    private let entry: JournalEntry
+
+    /// Opens the path's folder; `nil` if that is gone, or a link is now on the way.
+    init?(_ entry: JournalEntry) {
+        guard let file = LocalFile(real: entry.path) else { return nil }
+        (self.entry, self.file) = (entry, file)
+    }
+
+    /// Replaces or removes the file or link at the path, which the caller has kept if it is needed.
+    func run(_ origins: FileOrigins) throws(FileTreeError) {
+        guard let before = entry.before, before.kind != .folder else {
+            if file.status != nil { try file.remove() }
+            guard let mode = entry.before?.mode else { return }
+            let created = try file.folder.enter(file.name)
+            fchmod(created.descriptor, mode | (created.file.rawStatus?.st_mode ?? 0) & S_ISGID)
+            return
+        }
+        guard let source = entry.oldFile else { throw .system("restore", file.path) }
+        if entry.checksum != nil {
+            try source.copy(to: file, sizeBytes: before.sizeBytes)
+        } else if entry.version != .inPlace, !source.move(to: file) {
+            try source.copy(to: file)
+        }
+        if entry.isAltered, let opened = file.folder.file.openFile(FileName(file.name)) {
+            defer { withExtendedLifetime(opened) {} }
+            fchmod(opened.number, before.mode)
+            futimens(opened.number, FileClock.times(modified: before.modifiedNanoseconds))
+        }
+        if let status = file.status, status.isSameVersion(as: before) {
+            origins.recordReturn(of: before, as: status)
+        }
+    }
+}
+
+extension JournalEntry {
+    /// Whether the download has changed more than the mode and time.
+    var changesContent: Bool { version != .inPlace || checksum != nil }
+
+    /// The file that has the old content, or begins with it.
+    var oldFile: LocalFile? {
+        switch version {
+        case .nowhere: nil
+        case .inPlace: LocalFile(real: path)
+        case .kept(let place): LocalFile(real: place)
+        }
+    }
+
+    /// Whether the path can be put back as it was.
+    var hasOldVersion: Bool {
+        guard let before, before.kind != .folder else { return true }
+        guard let oldFile, oldFile.status?.kind == before.kind else { return false }
+        return checksum == nil || (try? oldFile.checksum(sizeBytes: before.sizeBytes)) == checksum
+    }
+}

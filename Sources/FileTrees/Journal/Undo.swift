@@ -1,0 +1,149 @@
+import Glibc
+
+/// Takes one download back, and loses nothing: what it removes goes to `.magpie/replaced`.
+package struct Undo {
+    /// What happens to one path.
+    package enum Outcome: Hashable, Sendable {
+        /// Its old version returns.
+        case restored
+        /// The download has made it, so it goes.
+        case removed
+        /// Only its old mode and time return, since the download had the same content.
+        case retimed
+        /// It stays, since it has changed, or belongs to a database that has.
+        case changed
+        /// It stays, since its old version is no longer kept.
+        case expired
+        /// It stays because of this error; the journal stays too, for another try.
+        case failed(String)
+    }
+
+    /// The outcome for each file and link, by its absolute path.
+    package private(set) var outcomes: [(path: String, outcome: Outcome)] = []
+    /// The folders in `.magpie/replaced` that have got the download's files.
+    package private(set) var removedFolders: Set<String> = []
+    /// The folders in `.magpie/replaced` that have got the old versions of files that stay.
+    package private(set) var oldFolders: Set<String> = []
+
+    private let header: JournalHeader
+    private let origins: FileOrigins
+    private let removed = ReplacedFiles()
+    private let old = ReplacedFiles()
+    private var plan: [(entry: JournalEntry, outcome: Outcome)] = []
+
+    /// Takes back the download of a journal, and removes that; `wait` is called while it is locked.
+    package init(
+        _ file: JournalFile, in folder: JournalFolder, _ origins: FileOrigins, isDryRun: Bool,
+        wait: () -> Void = {}
+    ) {
+        (header, self.origins) = (file.header ?? JournalHeader(), origins)
+        let lock = folder.lock(header.root, wait: wait)
+        defer { withExtendedLifetime(lock) {} }
+        let (entries, end) = (file.entries, file.status?.modifiedNanoseconds ?? 0)
+        plan = entries.values.sorted { $0.path < $1.path }.compactMap { entry in
+            Self.outcome(of: entry, among: entries, endedAt: end).map { (entry, $0) }
+        }
+        if !isDryRun, run() { folder.remove(file) }
+        outcomes = plan.filter { entry, _ in
+            [entry.before, entry.after].contains { $0 != nil && $0?.kind != .folder }
+        }.map { ("/\($0.path)", $1) }
+    }
+
+    /// Decides about one path; `nil` if it is as it was already.
+    private static func outcome(
+        of entry: JournalEntry, among entries: [TreePath: JournalEntry], endedAt end: Int64
+    ) -> Outcome? {
+        guard !entry.isTakenBack else { return nil }
+        let file = LocalFile(real: entry.path)
+        if let local = file?.status {
+            if local.isSameFile(as: entry.before), !local.isSameFile(as: entry.after) { return nil }
+            guard entry.leaves(local) else { return entry.changesContent ? .changed : nil }
+        } else if entry.before == nil || !entry.changesContent {
+            return nil
+        }
+        guard entry.changesContent else { return .retimed }
+        // A database and its journals return together, or not at all.
+        let main = entry.path.database ?? entry.path
+        let set = ([main] + main.journals).compactMap { entries[$0] }
+        if let file, let local = CompanionSet(around: main.name, in: file.folder.file),
+            local.companions.contains(where: \.isJournal) || set.count > 1,
+            local.isInUse(isUnchanged: { status in
+                set.contains { $0.leaves(status) } || status.changedNanoseconds < end
+            })
+        {
+            return .changed
+        }
+        if let database = entries[main], main != entry.path,
+            outcome(of: database, among: entries, endedAt: end) == .changed
+        {
+            return .changed
+        }
+        guard set.allSatisfy(\.hasOldVersion) else { return .expired }
+        return entry.before == nil ? .removed : .restored
+    }
+
+    /// Carries out the plan; returns whether nothing has failed.
+    private mutating func run() -> Bool {
+        let unsynced = UnsyncedWrites()
+        var isWhole = true
+        // Folders must be empty before they go, and must exist before their content returns.
+        let order =
+            plan.indices.reversed().filter { plan[$0].entry.before == nil }
+            + plan.indices.filter { plan[$0].entry.before != nil }
+        for index in order {
+            let (entry, outcome) = plan[index]
+            do throws(FileTreeError) {
+                if outcome != .changed, outcome != .expired {
+                    if try reverse(entry, unsynced) { continue }
+                    plan[index].outcome = .changed
+                }
+                try saveOldVersion(of: entry, unsynced)
+            } catch {
+                (plan[index].outcome, isWhole) = (.failed("\(error)"), false)
+            }
+        }
+        origins.save()
+        return (try? unsynced.sync()) != nil && isWhole
+    }
+
+    /// Puts one path back; `false` if something else is in the way.
+    private mutating func reverse(_ entry: JournalEntry, _ unsynced: UnsyncedWrites)
+        throws(FileTreeError) -> Bool
+    {
+        if entry.before != nil, LocalFile(real: entry.path) == nil {
+            _ = try? entry.path.parent.names.reduce(OutputFolder.destination("/")) {
+                try $0.enter(Array($1), mode: 0o777)
+            }
+        }
+        guard let reversal = Reversal(entry) else { return false }
+        let file = reversal.file
+        if let local = file.status {
+            guard entry.leaves(local) else { return false }
+            if local.kind == .folder {
+                guard (try? file.remove()) != nil else { return false }
+            } else if entry.changesContent {
+                removedFolders.insert(
+                    try removed.keep(file, at: header.backup(of: entry.path)).folder)
+                guard file.isStill(local) else { return false }
+            }
+        }
+        try reversal.run(origins)
+        unsynced.add(file.name, in: file.folder.file)
+        return true
+    }
+
+    /// Moves the old version of a file that stays to where it outlives the journal.
+    private mutating func saveOldVersion(of entry: JournalEntry, _ unsynced: UnsyncedWrites)
+        throws(FileTreeError)
+    {
+        guard entry.version != .inPlace, let file = entry.oldFile, file.status != nil else {
+            return
+        }
+        let (backup, folder) = try old.keep(file, at: header.backup(of: entry.path))
+        if entry.checksum != nil, let before = entry.before {
+            try file.copy(to: backup, sizeBytes: before.sizeBytes)
+        }
+        unsynced.add(backup.name, in: backup.folder.file)
+        oldFolders.insert(folder)
+    }
+}

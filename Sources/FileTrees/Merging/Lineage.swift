@@ -1,0 +1,28 @@
+/// Who wrote a tree, and which earlier work that continues.
+package struct Lineage {
+    /// The task, rank or chunk that wrote the tree.
+    package var author: String
+    /// The array or multi-node task, if `author` is one of its chunks or ranks.
+    package var group: String?
+    /// The number of the attempt; with `nil`, no two downloads count as the same attempt.
+    package var attempt: Int? = 1
+    /// The parent steps, and the tasks that this one retries.
+    package var ancestors: [String] = []
+    /// The schedule that started the task, and the run's Unix time.
+    package var schedule: (id: String, nanoseconds: Int64)?
+    /// The Unix time of the first submission; with `nil`, every local file counts as changed since.
+    package var submittedNanoseconds: Int64?
+
+    package init(author: String) { self.author = author }
+
+    /// The task that wrote the tree.
+    var task: String { group ?? author }
+
+    /// Whether a local file has not changed since the first submission.
+    func isOld(_ local: FileStatus) -> Bool {
+        guard let submittedNanoseconds else { return false }
+        // A coarse timestamp is rounded down, so the change may have been later than it says.
+        return local.changedNanoseconds <= submittedNanoseconds
+            - FileClock.resolution(of: local.changedNanoseconds)
+    }
+}

@@ -1,0 +1,232 @@
+import Glibc
+import Model
+
+@testable import FileTrees
+
+/// Watches a home and its project from outside, and checks what each of the user's steps did to them.
+///
+/// It knows a file's origin only from its text, and uses none of the client's rules.
+struct FolderChecker {
+    struct Violation: Error { let text: String }
+
+    /// The user's files by their paths in a task's tree, and the texts in `.magpie/replaced`.
+    struct Snapshot {
+        var files: [String: ModelFile] = [:]
+        var folders: Set<String> = []
+        var backups: [String] = []
+    }
+
+    /// Who wrote a text.
+    struct Author {
+        let run: String
+        let attempt: Int
+        /// Whether the program has gone on to overwrite or delete it.
+        var isInterim = false
+    }
+
+    /// What one download has changed.
+    private struct Changes {
+        var paths: [String: (before: ModelFile?, after: ModelFile?)] = [:]
+        /// The paths that something else has changed between two of its rounds.
+        var disturbed: Set<String> = []
+        let folders: Set<String>
+        let step: Int
+    }
+
+    let home: String
+    var authors: [String: Author] = [:]
+    var step = 0
+    /// The last step that deleted the cache.
+    var cacheLoss = -1
+    private(set) var now = Snapshot()
+    private var before = Snapshot()
+    /// The texts that must not be lost.
+    private var precious: Set<String> = []
+    /// The step at which each text first came to each path, and at which each path last changed.
+    private var arrivals: [[String]: Int] = [:]
+    private var changeSteps: [String: Int] = [:]
+    /// The same as `changeSteps`, before the current step.
+    private var earlierSteps: [String: Int] = [:]
+    private var downloads: [String: Changes] = [:]
+
+    init(home: String) { self.home = home }
+
+    private var journals: [JournalFile] {
+        JournalFolder(at: "\(home)/../state/magpie/journal").files()
+    }
+
+    func localPath(of name: String) -> String {
+        name.isInHome ? home + name.dropFirst(TaskFiles.homeFolder.count) : "\(home)/p/\(name)"
+    }
+
+    /// Notes that the user destroys a file, and with it the versions that it had grown from.
+    mutating func giveUp(_ name: String) {
+        guard let text = now.files[name]?.text else { return }
+        precious = precious.filter { !text.hasPrefix($0) }
+    }
+
+    /// Looks at the folders, and checks that each version is there, in a backup or kept for `undo`.
+    mutating func look() throws {
+        (before, now, earlierSteps) = (now, snapshot(), changeSteps)
+        for name in changedPaths {
+            changeSteps[name] = step
+            guard let text = now.files[name]?.text else { continue }
+            arrivals[[name, text]] = arrivals[[name, text]] ?? step
+            if authors[text]?.isInterim != true { precious.insert(text) }
+        }
+        let kept = journals.flatMap(\.entries.values).compactMap {
+            $0.oldFile.flatMap { Self.text(at: $0.path) }
+        }
+        let all = now.files.values.map(\.text) + now.backups + kept
+        for text in precious {
+            try require(all.contains { $0.hasPrefix(text) }, "the version \(text) is lost")
+        }
+    }
+
+    /// Checks that a download has spared what is newer than its run, and backed up what it must.
+    mutating func checkDownload(of run: ModelRun, isForced: Bool) throws {
+        try noteChanges()
+        for name in changedPaths {
+            guard let old = before.files[name], now.files[name]?.text != old.text else { continue }
+            let author = authors[old.text]
+            let isBackedUp = now.backups.contains(old.text)
+            if let author, author.run == run.id {
+                let isKept = isBackedUp || now.files[name]?.text.hasPrefix(old.text) == true
+                try require(
+                    author.attempt == run.view.attempt || isKept,
+                    "another attempt's \(name) has no backup")
+                continue
+            }
+            guard author.map({ run.ancestors.contains($0.run) }) != true, hasStayed(old, at: name)
+            else { continue }
+            let isNewer = earlierSteps[name] ?? 0 > run.submitted
+            try require(
+                isForced || !isNewer, "\(name) was replaced, though it is newer than the run")
+            if isNewer || name.isInHome || name.hasPrefix("runs/")
+                || old.mode == 0o444 && author == nil
+            {
+                try require(isBackedUp, "\(name) has no backup")
+            }
+        }
+    }
+
+    /// Checks that all results of a run have come, and quietly where nothing was in their way.
+    func checkResults(of run: ModelRun, isApart: Bool, descendants: Set<String>) throws {
+        let texts = Set(now.files.values.map(\.text))
+        for (name, file) in run.outputs.joined() {
+            let old = isApart ? nil : before.files[name]
+            let author = old.flatMap { authors[$0.text] }
+            let isOutdated = author.map { descendants.contains($0.run) } == true
+            try require(
+                texts.contains(file.text) || isOutdated, "the result \(file.text) has not come")
+            guard !isApart, run.outputs.count == 1, cacheLoss < run.submitted else { continue }
+            guard let old else {
+                try require(now.files[name]?.text == file.text, "\(name) was not written")
+                continue
+            }
+            let changed = earlierSteps[name] ?? 0
+            let isSent = changed < run.submitted && !name.isInHome && old.mode != 0o444
+            let isSuperseded =
+                author.map { run.ancestors.contains($0.run) } == true && changed > cacheLoss
+            guard hasStayed(old, at: name), isSent || isSuperseded, !isDisturbed(name) else {
+                continue
+            }
+            try require(now.files[name]?.text == file.text, "\(name) was not replaced")
+            try require(
+                now.backups.count { $0 == old.text } == before.backups.count { $0 == old.text },
+                "\(name) has a needless backup")
+        }
+        guard !isApart else { return }
+        for (name, file) in now.files {
+            if let author = authors[file.text], author.run == run.id, author.isInterim {
+                try require(!hasStayed(file, at: name), "the unfinished \(name) has stayed")
+            }
+            if before.files[name] == nil, run.inputs[name] == file {
+                throw Violation(text: "the deleted \(name) has come back")
+            }
+        }
+    }
+
+    /// The name of the journal that a plain `undo` would take, or one that names the task.
+    func lastDownload(of task: String? = nil) -> String? {
+        journals.first { task == nil || $0.header?.task == task }?.name
+    }
+
+    /// Checks that `undo` has restored exactly what the download changed, except for later changes.
+    mutating func checkUndo(of journal: String) throws {
+        let changes = downloads.removeValue(forKey: journal)
+        for name in Set(changedPaths + (changes?.paths.map(\.key) ?? []))
+        where changes?.disturbed.contains(name) != true {
+            var allowed = [before.files[name]]
+            if let change = changes?.paths[name] {
+                if before.files[name] == change.after { allowed = [] }
+                if allowed.allSatisfy({ $0 == nil }) { allowed.append(change.before) }
+            }
+            try require(
+                allowed.contains(now.files[name]),
+                "undo has left \(name) as \(String(describing: now.files[name]))")
+        }
+        if let changes, changes.step == step - 1 {
+            try require(now.folders == changes.folders, "undo has left the folders \(now.folders)")
+        }
+    }
+
+    func require(_ condition: Bool, _ text: @autoclosure () -> String) throws {
+        guard condition else { throw Violation(text: text()) }
+    }
+
+    private var changedPaths: [String] {
+        Set(before.files.keys).union(now.files.keys).filter { before.files[$0] != now.files[$0] }
+            .sorted()
+    }
+
+    /// Whether a file had been at its path ever since it first came there.
+    private func hasStayed(_ file: ModelFile, at name: String) -> Bool {
+        arrivals[[name, file.text]] == earlierSteps[name]
+    }
+
+    private func isDisturbed(_ name: String) -> Bool {
+        lastDownload().flatMap { downloads[$0] }?.disturbed.contains(name) == true
+    }
+
+    private mutating func noteChanges() throws {
+        guard !changedPaths.isEmpty else { return }
+        guard let journal = lastDownload() else {
+            throw Violation(text: "the download has no journal")
+        }
+        var changes = downloads[journal] ?? Changes(folders: before.folders, step: step)
+        for name in changedPaths {
+            let known = changes.paths[name] ?? (before.files[name], before.files[name])
+            if known.after != before.files[name] { changes.disturbed.insert(name) }
+            changes.paths[name] = (known.before, now.files[name])
+        }
+        downloads[journal] = changes
+    }
+
+    private func snapshot() -> Snapshot {
+        var found = Snapshot()
+        var walk = TreeWalk(Array(home.utf8))
+        while let (last, status) = walk.next() {
+            let path = String(decoding: walk.path(of: last), as: UTF8.self)
+            let names = Files.components(path)
+            let name =
+                names.first == "p" ? String(path.dropFirst(2)) : "\(TaskFiles.homeFolder)/\(path)"
+            guard status.isFile, let text = Self.text(at: "\(home)/\(path)") else {
+                if !names.contains(".magpie") { found.folders.insert(path) }
+                continue
+            }
+            if names.contains(".magpie") {
+                found.backups.append(text)
+            } else if !text.isEmpty {
+                found.files[name] = ModelFile(
+                    text: text, nanoseconds: status.modifiedNanoseconds,
+                    mode: status.st_mode & 0o777)
+            }
+        }
+        return found
+    }
+
+    private static func text(at path: String) -> String? {
+        Descriptor(path: path)?.read(count: 256).map { String(decoding: $0, as: UTF8.self) }
+    }
+}

@@ -1,0 +1,314 @@
+import ControlAPI
+import Foundation
+import Glibc
+import Model
+import Synchronization
+import Testing
+
+@testable import APIClient
+@testable import FileTrees
+@testable import Workspace
+
+/// One random sequence of what a user does in a project, played with the client's own code.
+final class UserDay {
+    private final class Transcript: Sendable { let lines = Mutex<[String]>([]) }
+
+    private static let names =
+        ["log", "model", "d/table"] + ["one", "two"].map { "\(TaskFiles.homeFolder)/r/\($0)" }
+    private static let stepCount = 14
+
+    private let top: String
+    private let cluster: ModelCluster
+    private let api: BlobAPI
+    private let mutation: MergeRule?
+    private let transcript = Transcript()
+    private var random: SeededGenerator
+    private var checker: FolderChecker
+    private var runs: [ModelRun] = []
+    /// The runs that have not been fetched, and so may still be followed.
+    private var running: Set<String> = []
+    private var schedule: ModelRun?
+    private var writeCount: Int64 = 0
+
+    init(seed: UInt64, mutation: MergeRule?, _ cluster: ModelCluster, _ connection: Connection)
+        throws
+    {
+        let temporary = FileManager.default.temporaryDirectory.path
+        top = Files.realPath(try #require(Files.makeUniqueDirectory("\(temporary)/day-")))
+        (self.cluster, self.mutation, api) = (cluster, mutation, BlobAPI(connection))
+        (random, checker) = (SeededGenerator(seed: seed), FolderChecker(home: "\(top)/home"))
+        for folder in [project, homePath.real] { try Files.makeDirectory(folder) }
+        try Files.write([], to: "\(project)/magpie.toml")
+    }
+
+    deinit { Files.remove(top) }
+
+    /// What the user has done, and what the client has said.
+    var story: String { transcript.lines.withLock { $0.joined(separator: "\n") } }
+
+    private var project: String { "\(checker.home)/p" }
+    private var homePath: HomePath { HomePath(name: "r", real: "\(checker.home)/r") }
+
+    func play() async throws {
+        try await command { for _ in 0..<3 { try edit() } }
+        for _ in 0..<Self.stepCount { try await command { try await act() } }
+        // What `undo` only claims to reach is lost once no journal is left.
+        while checker.lastDownload() != nil { try await command { try undo(nil) } }
+    }
+
+    /// Runs one step as a new client process would, at a later time than the last.
+    private func command(_ body: () async throws -> Void) async throws {
+        checker.step += 1
+        var user = LocalUser(
+            variables: [
+                "HOME": checker.home, "XDG_CACHE_HOME": "\(top)/cache",
+                "XDG_STATE_HOME": "\(top)/state",
+            ],
+            folder: project, mutation: mutation)
+        user.say = { [transcript] line in transcript.lines.withLock { $0.append("    \(line)") } }
+        try await LocalUser.$current.withValue(user, operation: body)
+        let end = Int64(Date().timeIntervalSince1970 * 1e9) + 1_000_000
+        while FileClock.now <= end { usleep(1_000) }
+    }
+
+    private func act() async throws {
+        guard let run = pick(runs.suffix(4)) else { return try add(try submit()) }
+        switch random.next() % 24 {
+        case 0...2: try edit()
+        case 3...4: try add(try submit())
+        case 5: try add(try submit(), memberCount: 2)
+        case 6: try retry(run)
+        case 7...8: try await addStep(after: run)
+        case 9...10: try await runSchedule()
+        case 11...13 where running.contains(run.id): try await follow(run)
+        case 14...15: try undo(happens(3) ? run : nil)
+        case 16 where happens(2):
+            tell("delete the cache")
+            Files.remove("\(top)/cache")
+            checker.cacheLoss = checker.step
+        case 17:
+            try add(try submit())
+            try await fetchLatest()
+        default: try await fetch(run)
+        }
+    }
+
+    // MARK: At home
+
+    private func edit() throws {
+        let name = Self.names[Int(random.next() % 5)]
+        let path = checker.localPath(of: name)
+        var file = newFile(after: checker.now.files[name])
+        if happens(5) { file.mode = 0o444 }
+        checker.giveUp(name)
+        let deletes = happens(5)
+        tell(deletes ? "delete \(name)" : "edit \(name): \(file.text)")
+        if deletes || happens(2) { unlink(path) }
+        if !deletes {
+            try Files.makeDirectory(Files.path(Files.components(path).dropLast()))
+            chmod(path, 0o644)
+            try Data(file.text.utf8).write(to: URL(filePath: path))
+            chmod(path, file.mode)
+        }
+        try checker.look()
+    }
+
+    private func undo(_ run: ModelRun?) throws {
+        guard let journal = checker.lastDownload(of: run?.id) else { return }
+        tell("undo \(run?.name ?? "")")
+        try DownloadUndo(of: run?.name, isDryRun: false).lines.forEach(LocalUser.current.say)
+        try checker.look()
+        try checker.checkUndo(of: journal)
+        try checker.require(checker.lastDownload(of: run?.id) != journal, "undo has failed")
+    }
+
+    // MARK: Submissions
+
+    private func submit() throws -> ModelRun {
+        var view = TaskView(id: TaskID.new(), state: .complete, command: ["job"], submitted: "")
+        let sources = [
+            PackSource(path: project),
+            PackSource(path: homePath.real, destination: homePath.place ?? .root),
+        ]
+        let records = try #require(UploadCacheFolder())
+        var (options, spec) = (PackOptions(), SpecView(command: ["job"]))
+        options.cache = records.cache(for: sources)
+        spec.files = FilesView(
+            inputs: TreeView(
+                try TreePacker.pack(sources, into: cluster.blobs, options: options).tree))
+        records.record(records.cache(for: sources), for: view.id)
+        HomeRecords(LocalUser.current.variables)?.record([homePath], for: view.id)
+        (spec.localPaths, spec.localHome, spec.homePaths, spec.atHome) = (
+            [project], checker.home, ["r"], true
+        )
+        spec.delete = true
+        (view.spec, view.submitter) = (spec, "me")
+        return ModelRun(
+            view: view, submitted: checker.step,
+            inputs: checker.now.files.filter { Self.names.contains($0.key) })
+    }
+
+    /// Lets the cluster run a task.
+    private func add(_ submitted: ModelRun, memberCount: Int = 1) throws {
+        var run = submitted
+        (run.view.name, run.view.attempt, run.returnsHome) = (
+            "run\(runs.count)", happens(3) ? 2 : 1, happens(3)
+        )
+        if run.view.spec?.dependencies != nil { run.returnsHome = false }
+        run.view.array =
+            memberCount == 1
+            ? nil : ArrayProgressView(members: memberCount, chunks: memberCount, counts: [:])
+        run.outputs = (0..<memberCount).map { [run] _ in
+            write(over: run.inputs, as: .init(run: run.id, attempt: run.view.attempt))
+        }
+        run.deleted =
+            memberCount == 1 && run.outputs[0]["log"] == nil && run.inputs["log"] != nil
+                && happens(4) ? ["log"] : []
+        let part = try cluster.parts(of: run)[0]
+        run.view.outputs = OutputsView(files: part.files)
+        run.view.outputs?.marks = part.marks
+        cluster.tasks.withLock { [view = run.view] in $0[view.id] = view }
+        runs.append(run)
+        running.insert(run.id)
+        tell(
+            "submit \(run.name), which writes \(run.outputs.map { $0.mapValues(\.text) }), and deletes \(run.deleted)"
+        )
+    }
+
+    private func retry(_ first: ModelRun) throws {
+        tell("retry \(first.name)")
+        var run = first
+        (run.view.id, run.view.schedule) = (TaskID.new(), nil)
+        run.ancestors = (first.view.schedule == nil ? first.ancestors : []).union([first.id])
+        RetryRecords().add(run.id, of: first.view)
+        try add(run, memberCount: first.outputs.count)
+    }
+
+    private func runSchedule() async throws {
+        tell("the schedule runs")
+        var run = try schedule ?? submit()
+        schedule = run
+        (run.view.schedule, run.view.id) = (run.id, TaskID.new())
+        run.view.submitted = "2027-01-01T10:\(10 + checker.step):00.000Z"
+        schedule?.ancestors.insert(run.id)
+        try add(run)
+        if happens(2) { try await fetchLatest() }
+    }
+
+    /// Submits a step, and checks that it sees each file of its parent, or that the client names it.
+    private func addStep(after parent: ModelRun) async throws {
+        guard parent.view.array == nil else { return }
+        tell("add a step after \(parent.name)")
+        var (run, files) = (try submit(), FileOptions())
+        let (spec, found) = (
+            try #require(run.view.spec), try #require(try Project.find(from: project))
+        )
+        files.here = true
+        var steps = Steps(in: found, beside: try UploadPlan(files, for: spec, in: project), api)
+        let dependencies = try await steps.expand([DependencyView(task: parent.id)])
+        steps.notices.forEach(LocalUser.current.say)
+        for dependency in dependencies {
+            guard let top = try dependency.upload.map(TreePath.init),
+                let step = runs.first(where: { $0.id == dependency.task })
+            else { continue }
+            for (name, file) in step.outputs[0] where top.contains(try TreePath(name)) {
+                run.inputs[name] = file
+            }
+            if top.isRoot { run.ancestors.insert(step.id) }
+        }
+        for (name, file) in parent.outputs[0] where run.inputs[name]?.text != file.text {
+            let shown = HomeTargets.shown(try TreePath(name))
+            try checker.require(
+                steps.notices.contains { $0.contains(shown) }, "the step lacks its parent's \(name)"
+            )
+        }
+        run.view.spec?.dependencies = dependencies
+        try add(run)
+        if happens(2) { try await fetchLatest() }
+    }
+
+    // MARK: Downloads
+
+    private var destination: Download.Destination {
+        Download.Destination(path: project, home: HomeTargets(paths: [homePath]))
+    }
+
+    private func fetchLatest() async throws {
+        try await command {}
+        try await fetch(runs[runs.count - 1])
+    }
+
+    /// Plays rounds of `--follow`, perhaps of two attempts; then the follower finishes, or is killed.
+    private func follow(_ run: ModelRun) async throws {
+        var (place, live) = (destination, run)
+        live.view.state = .running
+        place.rounds = FollowedFiles(LocalMerge(of: live.view, into: place, resumes: true))
+        let download = Download(.init(""), of: live.view, into: place, api)
+        var files = run.inputs
+        for attempt in [1, run.view.attempt].prefix(happens(2) ? 1 : 2) {
+            var part = try cluster.parts(of: run)[0]
+            files = write(over: files, as: .init(run: run.id, attempt: attempt, isInterim: true))
+            tell("follow attempt \(attempt) of \(run.name): \(files.mapValues(\.text))")
+            (part.files, part.marks, part.attempt, live.view.attempt) = (
+                try cluster.tree(of: files), nil, attempt, attempt
+            )
+            try await download.mergeRound([part])
+            try checker.look()
+            try checker.checkDownload(of: live, isForced: false)
+            checker.step += 1
+        }
+        if happens(3) { try await fetch(run, after: place.rounds) }
+    }
+
+    private func fetch(_ run: ModelRun, after rounds: (any Rounds)? = nil) async throws {
+        var place = destination
+        if rounds == nil, run.view.array != nil, happens(2) {
+            place = .init(
+                path: "\(project)/runs", isApart: true,
+                home: HomeTargets(paths: [], staysInside: true))
+        }
+        (place.rounds, place.force) = (rounds, happens(8))
+        if rounds == nil { place.resumeFollowing(run.view, path: "") }
+        place.comparison = LocalComparison(copying: run.view, to: place.path)
+        tell(
+            "fetch \(run.name)" + (place.force ? " by force" : "") + (place.isApart ? " apart" : "")
+        )
+        let download = Download(.init(""), of: run.view, into: place, api)
+        try await download.finishing { try await download.merge(try cluster.parts(of: run)) }
+        try place.comparison?.finish()
+        running.remove(run.id)
+        try checker.look()
+        try checker.checkDownload(of: run, isForced: place.force)
+        let later = runs.filter { $0.view.spec?.wholeParents.contains(run.id) == true }.map(\.id)
+        try checker.checkResults(of: run, isApart: place.isApart, descendants: Set(later))
+    }
+
+    // MARK: Chance
+
+    /// What a program writes: new texts, and rows that it appends.
+    private func write(over files: [String: ModelFile], as author: FolderChecker.Author) -> [String:
+        ModelFile]
+    {
+        var written: [String: ModelFile] = [:]
+        for name in Self.names where happens(2) {
+            let file = newFile(after: files[name])
+            (written[name], checker.authors[file.text]) = (file, author)
+        }
+        return written
+    }
+
+    private func newFile(after old: ModelFile?) -> ModelFile {
+        writeCount += 1
+        return ModelFile(
+            text: (happens(3) ? old?.text ?? "" : "") + "<\(writeCount)>",
+            nanoseconds: 1_700_000_000_000_000_000 + writeCount * 1_000_000_001)
+    }
+
+    private func happens(_ oneIn: UInt64) -> Bool { random.next() % oneIn == 0 }
+
+    private func pick<Value>(_ values: [Value]) -> Value? {
+        values.isEmpty ? nil : values[Int(random.next() % UInt64(values.count))]
+    }
+
+    private func tell(_ line: String) { transcript.lines.withLock { $0.append(line) } }
+}
