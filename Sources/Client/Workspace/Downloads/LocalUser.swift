@@ -1,3 +1,4 @@
+import APIClient
 import Console
 import ControlAPI
 import FileTrees

@@ -1,3 +1,4 @@
+import Console
 package import ControlAPI
 import FileTrees
 import Model

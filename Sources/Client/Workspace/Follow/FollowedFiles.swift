@@ -1,6 +1,7 @@
 import Console
 import ControlAPI
 import FileTrees
+import Model
 
 /// The rules of `--follow`, which leave the folder as an unfollowed run would.
 ///
