@@ -44,8 +44,11 @@ import TreeFixtures
         try await serve { api in
             let files = FileReturn(
                 api: api, isWanted: true, patterns: [],
-                destination: .init(path: folder.path, records: { nil }), catchesSignals: false)
-            #expect(await files.run(for: task) == nil)
+                destination: .init(path: folder.path), catchesSignals: false)
+            #expect(
+                await LocalUser.$current.withValue(LocalUser(variables: [:])) {
+                    await files.run(for: task)
+                } == nil)
         }
         return folder.files
     }

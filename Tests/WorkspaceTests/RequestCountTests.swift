@@ -72,8 +72,11 @@ struct RequestCountTests {
             ended.outputs = OutputsView(files: TreeView(tree))
             let files = FileReturn(
                 api: BlobAPI(connection), isWanted: true, patterns: [],
-                destination: .init(path: copy.path, records: { nil }), catchesSignals: false)
-            #expect(await files.run(for: ended) == nil)
+                destination: .init(path: copy.path), catchesSignals: false)
+            #expect(
+                await LocalUser.$current.withValue(LocalUser(variables: [:])) {
+                    await files.run(for: ended)
+                } == nil)
             #expect(isOlder || node.requests.count { !$0.path.hasSuffix("/fetched") } == 6)
         }
         #expect(copy.files == source.files)

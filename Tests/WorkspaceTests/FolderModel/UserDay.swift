@@ -208,7 +208,7 @@ final class UserDay {
         let dependencies = try await steps.expand([DependencyView(task: parent.id)])
         steps.notices.forEach(LocalUser.current.say)
         for dependency in dependencies {
-            guard let top = try dependency.upload.map(TreePath.init),
+            guard let top = try dependency.upload.map({ try TreePath($0) }),
                 let step = runs.first(where: { $0.id == dependency.task })
             else { continue }
             for (name, file) in step.outputs[0] where top.contains(try TreePath(name)) {
