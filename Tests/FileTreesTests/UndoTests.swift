@@ -29,8 +29,8 @@ import Testing
     }
 
     @Test func `a file that was extended is kept as a length and a checksum`() throws {
-        try trip.run("echo 1 > log")
-        try trip.task("echo 2 >> log")
+        try trip.run("printf 1 > log")
+        try trip.task("printf 2 >> log")
         try trip.fetch()
         #expect(trip.journals.ownStore.units.isEmpty)
         #expect(try trip.undo() == ["restored log"] && trip.files == "log=1")

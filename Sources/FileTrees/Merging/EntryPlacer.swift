@@ -84,7 +84,7 @@ final class EntryPlacer {
         )
         var facts = facts(about: local)
         facts.isWritten = isResult(entry)
-        guard facts.hasChanged, !facts.origin.isThisTask, facts.origin != .ancestor else {
+        guard facts.hasChanged, facts.origin != .thisAttempt, facts.origin != .ancestor else {
             return facts
         }
         if isCarried(entry) && options.origins.wasDownloaded(local)
@@ -206,7 +206,10 @@ final class EntryPlacer {
         guard local.kind == .file, let mode = new.folder.file.status(of: new.name)?.mode,
             let file = new.folder.file.openFile(FileName(target.name)), file.status == local,
             mode == local.mode || fchmod(file.number, mode) == 0,
-            futimens(file.number, FileClock.times(modified: new.entry.modifiedNanoseconds)) == 0,
+            // A needless call would set the ctime, and so make the file an edit to every other task.
+            local.modifiedNanoseconds == new.entry.modifiedNanoseconds
+                || futimens(file.number, FileClock.times(modified: new.entry.modifiedNanoseconds))
+                    == 0,
             let status = file.status
         else {
             if !new.isUnwritten, try replace(target, being: local, by: new, backsUp: false) {
