@@ -21,7 +21,9 @@ import Testing
         try trip.local("echo old > f; chmod 640 f; ln -s f link; seq 300000 > large")
         let before = try trip.scratch.inventory("here")
         try trip.run(script)
-        #expect(try trip.scratch.inventory("here") != before && trip.kept == "")
+        #expect(
+            try trip.scratch.inventory("here") != before
+                && !Files.exists(trip.scratch["here/.magpie"]))
         trip.undo()
         try trip.local("rm -rf .magpie")
         #expect(try trip.scratch.inventory("here") == before)
