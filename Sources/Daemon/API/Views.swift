@@ -1,5 +1,6 @@
 import Cluster
 import ControlAPI
+import FileTrees
 import Gossip
 import Model
 
@@ -93,12 +94,20 @@ extension OutputsView {
             files: outputs.files.map(TreeView.init), log: outputs.log.map(TreeView.init),
             error: outputs.failure, notices: notices.isEmpty ? nil : notices)
         marks = outputs.marks.map(TreeView.init)
-        if !outputs.remarks.isEmpty {
-            remarks = outputs.remarks.map {
-                RemarkView(cause: $0.cause.rawValue, message: $0.message)
-            }
+        let stored = outputs.remarks.map {
+            RemarkView(cause: $0.cause.rawValue, message: $0.message)
         }
+        remarks = (stored + outputs.derivedRemarks).nonEmpty
         guard self != OutputsView() else { return nil }
+    }
+}
+
+extension AttemptOutputs {
+    /// The remarks that follow from the trees, and so need no stored form.
+    var derivedRemarks: [RemarkView] {
+        guard let marks, marks.sizeBytes > 0 else { return [] }
+        let message = "new files in the home are not part of the run, and wait in the cluster"
+        return [RemarkView(cause: OutputMarks.unnamedCause, message: message)]
     }
 }
 

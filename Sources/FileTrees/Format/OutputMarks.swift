@@ -3,7 +3,8 @@ package import Model
 /// Lists the paths that an attempt deleted, left unchanged, or output without writing them.
 ///
 /// The marks are a separate tree, since older releases accept no new entry kind. Each marked path
-/// is an empty file below a folder for its kind of mark.
+/// is an empty file below a folder for its kind of mark. The tree also holds, in
+/// `TreePath.taskHome`, the files of the task's home that are no outputs; only those have a size.
 package struct OutputMarks: Hashable, Sendable {
     /// The deleted input paths, topmost only.
     package var deleted: Set<TreePath> = []
@@ -17,7 +18,13 @@ package struct OutputMarks: Hashable, Sendable {
     /// The input files among the outputs (`carried`) that the task rewrote with identical content;
     /// empty if there are more than `rewrittenMax`.
     package var rewritten: Set<TreePath> = []
+    /// The non-empty files of the task's home that the marks' tree holds.
+    package private(set) var unnamed: [TreePath] = []
 
+    /// The most bytes of unnamed files that wait in a task's home without being a result.
+    package static let unnamedSizeBytesMax: UInt64 = 1 << 30
+    /// The cause of the API's remark on such files; the remark is derived, and never stored.
+    package static let unnamedCause = "home_waiting"
     /// The most paths that are marked as `rewritten`.
     package static let rewrittenMax = 10_000
     private static let deletedFolder = TreePath(unchecked: Array("deleted".utf8))
@@ -31,6 +38,9 @@ package struct OutputMarks: Hashable, Sendable {
     package init(_ tree: BlobDigest, from source: some BlobSource) throws {
         try TreeManifest(root: tree, from: source).forEachEntry(from: source) { entry in
             guard entry.kind == .file else { return }
+            if entry.sizeBytes > 0, TreePath.taskHome.contains(entry.path) {
+                unnamed.append(entry.path)
+            }
             if let path = entry.path.relative(to: Self.deletedFolder) { deleted.insert(path) }
             if let path = entry.path.relative(to: Self.unchangedFolder) { unchanged.insert(path) }
             if let path = entry.path.relative(to: Self.carriedFolder) { carried.insert(path) }
@@ -56,8 +66,10 @@ package struct OutputMarks: Hashable, Sendable {
     }
 
     /// Stores the marks as a tree; equal marks give the same tree on every node.
-    package func write(into sink: some BlobSink) throws -> FileTree {
-        var listing = FileListing()
+    package func write(into sink: some BlobSink, beside files: FileListing = FileListing()) throws
+        -> FileTree
+    {
+        var listing = files
         let kinds = [
             (Self.deletedFolder, deleted), (Self.unchangedFolder, unchanged),
             (Self.carriedFolder, carried), (Self.rewrittenFolder, rewritten),

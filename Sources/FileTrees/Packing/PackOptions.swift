@@ -4,6 +4,8 @@ package import Model
 package struct PackSource: Hashable, Sendable {
     /// The local path; followed if it is a link.
     package var path: String
+    /// If set, the link at `path` is not followed, but packed as a link with this target.
+    package var linkTarget: String?
     /// The source's path in the tree; with `.root`, a folder's entries become top-level entries.
     package var destination: TreePath
     /// Whether `.gitignore` and `.magpieignore` apply, and `.git` is left out.

@@ -121,7 +121,8 @@ final class SourceWalker {
         self.changes = changes
         self.isUntrusted = isUntrusted
         let (folder, name) = (Descriptor.workingDirectory, FileName(source.path))
-        guard let raw = folder.rawStatus(of: name, follows: !isUntrusted) else {
+        let follows = !isUntrusted && source.linkTarget == nil
+        guard let raw = folder.rawStatus(of: name, follows: follows) else {
             throw .system("read", source.path)
         }
         var status = FileStatus(raw)
@@ -135,7 +136,7 @@ final class SourceWalker {
         }
         current = WalkItem(
             path: source.destination, status: status, device: raw.st_dev, folder: folder,
-            name: name, follows: !isUntrusted, shared: SharedSource(source),
+            name: name, follows: follows, shared: SharedSource(source),
             isIgnored: source.isIgnored)
     }
 

@@ -108,7 +108,7 @@ private final class EntryPacker {
             guard let target = item.folder.linkTarget(of: item.name) else {
                 return try skip(item)
             }
-            entry.linkTarget = target
+            entry.linkTarget = item.source.linkTarget.map { Array($0.utf8) } ?? target
             try builder.add(entry, status: item.status, isIgnored: item.isIgnored)
         case .file:
             let stamp = usableStamp(of: item)

@@ -67,14 +67,6 @@ package final class FileOrigins {
         upload.flatMap { Descriptor.workingDirectory.status(of: FileName($0.path)) } != nil
     }
 
-    /// Whether the user has written a local file since a Unix time; a download does not count.
-    package func isEdited(_ path: TreePath, in folder: String, since nanoseconds: Int64) -> Bool {
-        let name = FileName(Array("\(folder)/".utf8) + path.bytes)
-        guard let status = Descriptor.workingDirectory.status(of: name) else { return false }
-        return status.kind == .file && status.modifiedNanoseconds > nanoseconds
-            && !wasDownloaded(status)
-    }
-
     /// Records `value` under the key `fact`, unless the key already has a value; returns whether
     /// the recorded value equals `value`.
     @discardableResult
@@ -114,14 +106,6 @@ package final class FileOrigins {
         }
         return ledger.value(ofFact: Self.hash("\(task) ran for \(id)")).map { $0 < nanoseconds }
             ?? false
-    }
-
-    /// The mtime of a downloaded file; `nil` if it was not downloaded or has changed since.
-    package func downloadTime(of path: TreePath, in folder: String) -> Int64? {
-        let name = FileName(Array("\(folder)/".utf8) + path.bytes)
-        return Descriptor.workingDirectory.status(of: name).flatMap {
-            $0.kind == .file && wasDownloaded($0) ? $0.modifiedNanoseconds : nil
-        }
     }
 
     /// The root, and the folders from which files were sent.

@@ -91,13 +91,14 @@ struct ContainerWork {
         let results = ChunkResults(paths: paths)
         var stored = AttemptOutputs()
         if let files, Files.exists(paths.workPin), paths.wasStarted {
-            stored = outputs.store(paths.id, files)
+            stored = outputs.store(paths, files)
             if stored.failure != nil { kept.keepUnstored(paths.id) }
             stored.overwritten = results.overwrittenFiles(among: stored.files, in: blobs)
             stored.inputNotice = paths.work.inputNotice
         }
         stored.failedMembers = results.failedMembers()
-        stored.remarks = OutputRemarks(paths: paths).all(beside: stored.remarks, limits: limits)
+        stored.remarks = OutputRemarks(paths: paths, isHomeStored: stored.marks?.sizeBytes ?? 0 > 0)
+            .all(beside: stored.remarks, limits: limits)
         return stored
     }
 

@@ -5,6 +5,8 @@ import Model
 /// Finds what the user must know about an ended container's results.
 struct OutputRemarks {
     let paths: ContainerPaths
+    /// Whether the `UnnamedHomeFiles` were stored, with their own remark on what did not fit.
+    let isHomeStored: Bool
 
     /// How many entries are looked at in the search for files outside `/work`.
     private static let searchedCountMax = 10_000
@@ -65,7 +67,7 @@ struct OutputRemarks {
         var files = PathTally()
         if isHere {
             addFiles(in: "\(paths.layer)/upper", shownAt: "", to: &files) {
-                [home] in Self.systemFolders.contains($0) || "/\($0)" == home
+                [home = paths.submittersHome] in Self.systemFolders.contains($0) || "/\($0)" == home
             }
         }
         for layer in layers where !DataChanges.isDataSet(layer) {
@@ -82,25 +84,15 @@ struct OutputRemarks {
         Files.names(in: paths.softwareLayers).sorted().map { "\(paths.softwareLayers)/\($0)" }
     }
 
-    /// The path of the submitter's home; `nil` unless the task uses that path as its own home.
-    private var home: String? { Files.text(paths.hereMark).flatMap { $0.isEmpty ? nil : $0 } }
-
     /// The discarded files in the task's home; `settings` lists dot folders other than `.cache`.
     private func homeFiles() -> (plain: PathTally, settings: PathTally) {
         var (plain, settings) = (PathTally(), PathTally())
-        guard let home else { return (plain, settings) }
+        guard let top = paths.writtenHome else { return (plain, settings) }
         // With `homePaths`, the home is in `/work`, and files outside dot folders are outputs.
         let named = paths.work.homePaths?.map { "\($0)".dropFirst(TaskFiles.homeFolder.count + 1) }
-        let base = named == nil ? "\(paths.layer)/upper" : paths.work.root
-        let way = Files.components(named == nil ? home : TaskFiles.homeFolder)
-        // The task may have replaced a component of the path with a symlink.
-        guard
-            way.indices.allSatisfy({
-                Files.status(base + Files.path(way[...$0]))?.isDirectory == true
-            })
-        else { return (plain, settings) }
-        let top = base + Files.path(way)
-        if named == nil { addFiles(in: top, shownAt: "~", to: &plain) { _ in false } }
+        if named == nil, !isHomeStored {
+            addFiles(in: top, shownAt: "~", to: &plain) { _ in false }
+        }
         for name in Files.names(in: top).sorted().filter({ $0.hasPrefix(".") }).prefix(
             Self.dotFoldersMax)
         where name != ".cache" && named?.contains(name[...]) != true {

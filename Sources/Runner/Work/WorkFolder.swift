@@ -287,7 +287,7 @@ struct WorkFolder: Sendable {
                 if status.kind == .folder, homePaths.contains(where: path.contains) {
                     return .descend
                 }
-                if path.bytes.dropFirst().contains("/.".utf8) { return .skip }
+                if path.isHiddenInHome { return .skip }
                 if status.kind == .folder { return max(.descend, other?(path, status) ?? .include) }
             }
             let isParent = status.kind == .folder && mountPoints.contains(where: path.contains)

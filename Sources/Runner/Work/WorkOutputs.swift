@@ -59,7 +59,8 @@ final class WorkOutputs: Sendable {
     }
 
     /// Stores the outputs of a container that ran with `/work`; blocks, and can be repeated.
-    func store(_ id: ContainerID, _ files: TaskFiles) -> AttemptOutputs {
+    func store(_ paths: ContainerPaths, _ files: TaskFiles) -> AttemptOutputs {
+        let id = paths.id
         // A rollback mounts the upper folder again, and the held overlay would not show its changes.
         if folders.read(id, { CheckpointFolder(in: $0)?.isRollbackPlanned }) == true {
             folders.change(id) {}
@@ -68,14 +69,16 @@ final class WorkOutputs: Sendable {
             // What is left stays in the folder: the disk has no room for a copy.
             if let notice = folder.removalNotice { return AttemptOutputs(failure: notice) }
             do {
-                return try folder.isReady ? store(folder, files) : storeAgain(folder)
+                return try folder.isReady ? store(folder, files, paths) : storeAgain(folder)
             } catch {
                 return AttemptOutputs(failure: folder.describe(error))
             }
         }
     }
 
-    private func store(_ folder: WorkFolder, _ files: TaskFiles) throws -> AttemptOutputs {
+    private func store(_ folder: WorkFolder, _ files: TaskFiles, _ paths: ContainerPaths) throws
+        -> AttemptOutputs
+    {
         let checkpoint = CheckpointFolder(in: folder)
         try checkpoint?.rollBack(from: blobs)
         let tree = try store(try folder.outputs(of: files), of: folder, unlessEmpty: true)
@@ -85,7 +88,16 @@ final class WorkOutputs: Sendable {
         let found = try? MarkFinder(folder: folder, files: files, blobs: blobs)
             .find(for: outputs.files, hidden: checkpoint?.rolledBackPaths ?? [])
         outputs.remarks = found?.1 ?? []
-        if let marks = found?.0, !marks.isEmpty {
+        let marks = found?.0 ?? OutputMarks()
+        // Files that nobody asked for must not fail the task; `OutputRemarks` names them if lost.
+        if let home = UnnamedHomeFiles(of: paths, files),
+            let tree = try? limit.run({ try home.store(with: marks, in: blobs, $0) })
+        {
+            outputs.marks = tree
+            if let names = home.discarded.text {
+                outputs.remarks.append(OutputRemark(.homeFiles, detail: names))
+            }
+        } else if !marks.isEmpty {
             let writer = blobs.writer(for: .outputs)
             let tree = try marks.write(into: writer)
             try writer.commit(tree)

@@ -12,12 +12,16 @@ struct AtHomeTests {
         "carries_home_paths", "lands_only_by_the_record", "follows_no_foreign_link",
         "finds_paths_in_words", "carries_what_belongs_together",
     ]
+    private static let results = [
+        "keeps_unnamed_files", "lands_where_it_was_sent", "moves_a_link",
+        "names_links_into_the_cache", "checks_fetched_steps", "chains_steps_in_the_home",
+    ]
     private static let caches = [
         "keeps_its_cache", "sends_models_by_name", "returns_staged_files", "starts_a_launcher",
     ]
     private static let signals = ["signals_through_shells", "returns_from_a_schedule"]
 
-    @Test(arguments: [paths, home, caches, signals])
+    @Test(arguments: [paths, home, results, caches, signals])
     func `commands work as at home`(checks: [String]) async throws {
         try await TestCluster.run(of: 1) { try await play(checks, on: $0) }
     }
@@ -26,7 +30,8 @@ struct AtHomeTests {
     func `commands work as at home on a rootless node`(kind: TestUser.Kind) async throws {
         try await Checkout.withScratchDirectory { folder in
             try await TestCluster.run(of: 1, user: try TestUser(kind, in: folder)) { cluster in
-                try await play(Self.paths + Self.home + Self.caches + Self.signals, on: cluster)
+                let all = [Self.paths, Self.home, Self.results, Self.caches, Self.signals]
+                try await play(all.flatMap { $0 }, on: cluster)
             }
         }
     }

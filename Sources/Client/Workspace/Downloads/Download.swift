@@ -93,7 +93,7 @@ package final class Download: @unchecked Sendable {
         for part in parts { Output.notice(part.loss.flatMap { missing.add(part, $0) }) }
         var due = parts.filter {
             $0.files != nil || $0.marks != nil && destination.comparison != nil
-                || destination.rounds != nil
+                || destination.rounds != nil || $0.unnamedHomeFiles != nil
         }[...]
         doneCount.add(parts.count - due.count, ordering: .relaxed)
         while !due.isEmpty {
@@ -243,7 +243,9 @@ package final class Download: @unchecked Sendable {
         destination.comparison?.add(marks, from: part.marks)
         return try local.changing(until: reader.interruption) {
             guard try destination.rounds?.begin(part, reader) != false else { return false }
-            if destination.home != nil, !part.isRound { local.noteDeletions(inHome: marks) }
+            if destination.home != nil, !part.isRound {
+                local.home.add(marks, isHomeCopied: destination.home?.wholeHome != nil)
+            }
             let isWhole = try part.files.map { try write(part, $0, marks) } ?? false
             destination.rounds?.end(part)
             return isWhole
@@ -284,13 +286,13 @@ package final class Download: @unchecked Sendable {
             tops: task.spec?.localPaths ?? [])
     }
 
-    /// Copies files from the task's home to their local paths; returns `false` if any was skipped.
+    /// Copies files from the task's home to their local paths; returns `false` if results remain.
     private func writeHome(
         of part: ResultPart, _ manifest: TreeManifest, _ source: BlobDownloader,
         _ marks: OutputMarks
     ) throws -> Bool {
         guard let home = destination.home else { return true }
-        let found = try home.find(in: manifest, from: source)
+        let found = try home.find(in: manifest, from: source, marks, of: task.spec)
         for path in found.paths {
             let real = LocalPath(path.real)
             // If the target is an existing folder, make it the merge's root, so that no symlink can
@@ -299,7 +301,7 @@ package final class Download: @unchecked Sendable {
             guard let place = path.place, let name = real.name else { continue }
             let selection = try FileSelection(
                 .entry(place, name: name, fills: fills), in: manifest, from: source,
-                omitting: part.omission)
+                omitting: found.omission(below: place, beside: part.omission))
             guard selection.entryCount > 0 else { continue }
             let names = LocalPath(path.name).names.dropLast(fills ? 0 : 1)
             let target = Destination(
@@ -307,9 +309,11 @@ package final class Download: @unchecked Sendable {
                 backups: (local.user.home ?? destination.path, Array(names)), isHomePath: true)
             try unpack(selection, of: part, into: target, manifest, source, marks)
         }
-        guard let file = found.stranded, !part.isRound else { return true }
-        local.noteStranded(file, copiedTo: home.staysInside ? try destination(of: part).path : nil)
-        return home.staysInside
+        guard !part.isRound else { return true }
+        HomeLinks.remember(found.links, into: home.paths, local.origins)
+        let isInside = home.staysInside && !found.waiting.isEmpty
+        local.home.add(found, copiedTo: isInside ? try destination(of: part).path : nil)
+        return home.staysInside || found.isEnough
     }
 
     private func unpack(

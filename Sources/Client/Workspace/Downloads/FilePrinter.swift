@@ -28,7 +28,10 @@ struct FilePrinter {
     /// The part to print the file from: the only rank or chunk that wrote the file, or else one
     /// that left it unchanged.
     private func onlyPart(of results: TaskResults) async throws -> ResultPart? {
-        if let part = results.parts.first, part.writer == .task { return part }
+        if let part = results.parts.first, part.writer == .task, results.unnamed(in: [part]).isEmpty
+        {
+            return part
+        }
         if results.retry?.isIncomplete == true { throw ClientExit(1) }
         let isArray = results.task.array != nil
         var made: ResultPart?

@@ -22,6 +22,7 @@ final class LocalMerge {
     }
 
     var conflicts = ConflictLines()
+    var home = HomeNotices()
     /// The files for which a retry's version was chosen over the failed chunk's version.
     var retried = PathTally()
     /// The ranks or array members whose partial files were downloaded.
@@ -63,8 +64,6 @@ final class LocalMerge {
     private var untoldSeparated = Examples()
     private var isSweepSeparated = false
     private var hasLeftOut = false
-    private var stranded: String?
-    private var deletedInHome: Set<TreePath> = []
     /// Advice for the first symlink that was not followed; shown only once.
     private var linkAdvice: (text: String, isTold: Bool)?
 
@@ -167,31 +166,6 @@ final class LocalMerge {
     /// Notes that a full copy skipped some files.
     func noteLeftOut() { hasLeftOut = true }
 
-    /// Notes a file from the task's home folder that has no recorded local destination.
-    func noteStranded(_ path: String, copiedTo folder: String?) {
-        let copy = folder.map {
-            Self.shown("\($0)/\(TreePath.taskHome)".replacing("//", with: "/"))
-        }
-        // Suggest copying the file's whole folder, which probably contains other outputs too.
-        let names = path.fields(separatedBy: "/")
-        let depth = max(names.count - 1, 2)
-        let nearest = names.prefix(depth).joined(separator: "/")
-        let above =
-            "~/"
-            + (depth > 2 ? Shell.quoted(names[1..<depth - 1].joined(separator: "/")) + "/" : "")
-        stranded =
-            stranded ?? copy.map { "the files of the task's home, such as \(path), are in \($0)" }
-            ?? "did not copy \(path), since you did not name that path on this machine, or a link now lies on its "
-            + "way; to get it, run: client cp \(Shell.quoted("\(task):\(nearest)")) \(above); next time, name its "
-            + "folder with --home-path"
-    }
-
-    /// Records the files that the task deleted in its home; a download keeps their local copies.
-    func noteDeletions(inHome marks: OutputMarks) {
-        deletedInHome.formUnion(
-            marks.deleted.filter { TreePath.taskHome.contains($0) && !$0.isJournal })
-    }
-
     private func takeReport() -> [String] {
         let replacedFolder = replacedFolders.map(user.shown).distinct.joined(separator: " and ")
         var lines = untouched.sorted { $0.key < $1.key }.map(\.value)
@@ -235,7 +209,7 @@ final class LocalMerge {
                 "client: kept part of a file as \(Self.shown(path)); 'client cp' to the same place resumes it"
             )
         }
-        lines += takeLinesOnParts()
+        lines += home.take(for: task).map { "client: \($0)" } + takeLinesOnParts()
         (replaced, dangling, untouched) = (Examples(), Examples(), [:])
         (withdrawn, companions, isBackdated) = (Examples(), Examples(), false)
         (replacedFolders, unkept.paths) = ([], Examples())
@@ -244,19 +218,13 @@ final class LocalMerge {
 
     private func takeLinesOnParts() -> [String] {
         defer { (hasLeftOut, retried, partialParts) = (false, PathTally(), []) }
-        defer { (deletedInHome, untoldSeparated, outdated) = ([], Examples(), Examples()) }
-        let deleted = deletedInHome.sorted().prefix(Examples.countMax).map(HomeTargets.shown)
-            .nonEmpty
+        defer { (untoldSeparated, outdated) = (Examples(), Examples()) }
         let leftOut =
             "skipped a build folder, an environment or .git, so the results still count as "
             + "unfetched; name it in 'client cp' to get it; when you have what you need, run: "
             + "client discard \(task)"
         return [
             hasLeftOut ? leftOut : nil,
-            deleted.map {
-                "kept \($0.listed(of: deletedInHome.count)), which the task deleted; nothing is deleted outside the project"
-            },
-            stranded.take(),
             unkept.paths.text.nonEmpty.map {
                 "'client undo' cannot bring back the old \($0): \(unkept.cause)"
             },
@@ -298,8 +266,8 @@ final class LocalMerge {
         case .withdrawn(let path, let folder):
             withdrawn.add(withdrawn.count < Examples.countMax ? user.shown(path) : path)
             noteBackup(in: folder)
-        // Ignore dangling links into `.cache`, which stays on the node: tools link to logs there.
-        case .dangling(_, let target) where target.contains("/.cache/"): break
+        case .dangling(let path, let target) where target.contains("/.cache/"):
+            home.addCacheLink(Self.shown(path), to: target)
         case .dangling(let path, let target): dangling.add("\(Self.shown(path)) -> \(target)")
         case .unfollowed(let link, let path):
             linkAdvice = linkAdvice ?? (advice(on: Self.shown(link), canRepeat ? path : nil), false)

@@ -22,6 +22,8 @@ package struct TaskCopy {
     package var isApart = false
     /// Whether other tasks are copied to the same destination.
     package var isOneOfSeveral = false
+    /// The user's home, if the files of the task's home go to their places in it.
+    private var wholeHome: UserHome?
     private let path: String
     private var name, destination: String
     private let api: BlobAPI
@@ -52,9 +54,14 @@ package struct TaskCopy {
             if top == sent { Output.notice("copying to \(sent), from where the task was sent") }
         }
         let whole = try TreePath(path)
+        if whole == .taskHome, let home = UserHome(LocalUser.current.variables) {
+            self.init(of: task.id, path: path, to: top, node)
+            wholeHome = home
+            return
+        }
         guard !TreePath.taskHome.contains(whole) else {
             throw ClientFailure(
-                "cp: name a destination for a path in the home, or omit the path to copy all results"
+                "cp: name a destination for a path in the home, or copy them all with: \(HomeNotices.command(for: task.id))"
             )
         }
         guard !"\(whole)".lies(in: ".git") else {
@@ -77,9 +84,10 @@ package struct TaskCopy {
         if path.isAbsolutePath, let place = try? Project.find()?.place(of: path), place != path {
             return place
         }
-        return UserHome(ProcessInfo.processInfo.environment)?.name(of: path).map {
-            "\(TreePath.taskHome)/\($0)"
-        } ?? path
+        return UserHome(ProcessInfo.processInfo.environment)?.name(of: path == "~" ? "~/" : path)
+            .map {
+                "\(TreePath.taskHome)/\($0)"
+            } ?? path
     }
 
     /// Copies the files, and reports which local files were kept and what was skipped.
@@ -146,7 +154,8 @@ package struct TaskCopy {
         // Print the notices even on failure: the path may exist only in an earlier attempt.
         defer { for notice in notices { Output.error(notice) } }
         let choice = TaskResults.Choice(
-            path: path, checkpoint: from, attempt: attempt, rank: rank, isInputs: isInputs)
+            path: path, checkpoint: from, attempt: attempt, rank: rank, isInputs: isInputs,
+            takesUnnamed: place.rounds == nil && path.lies(in: TaskFiles.homeFolder))
         let results = try await TaskResults(of: task, choice, api)
         do {
             guard destination == "-" else { return try await copy(results, to: place) }
@@ -166,9 +175,13 @@ package struct TaskCopy {
 
     /// Where files from the task's home go.
     ///
-    /// They go to the local home only when all results are copied into the task's own project.
+    /// They go to the local home only when all results are copied into the task's own project,
+    /// or when the user asks for the whole home.
     private func homeTargets(of task: TaskView) -> HomeTargets? {
-        guard path.isEmpty, task.spec?.homePaths != nil else { return nil }
+        if let wholeHome {
+            return HomeTargets(paths: HomeRecords()?.paths(of: task) ?? [], wholeHome: wholeHome)
+        }
+        guard path.isEmpty, task.spec?.atHome == true else { return nil }
         guard !isApart, !isInputs, LocalPath(destination).resolved == task.spec?.resultFolder else {
             return HomeTargets(paths: [], staysInside: true)
         }

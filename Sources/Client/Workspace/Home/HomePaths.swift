@@ -6,13 +6,30 @@ import Model
 
 /// A path in the user's home that is sent with a task and copied back (decision 117).
 struct HomePath: Hashable, Sendable {
-    /// The path below the home, as the task sees it.
+    /// The path below the home, as the task sees it; empty for the home itself.
     let name: String
-    /// The local path with symlinks resolved; it need not exist yet.
+    /// The local path with symlinks resolved, except for a `link` itself; it need not exist yet.
     let real: String
+    /// Set if the path is a symlink that stays one in the task.
+    var link: Link?
+
+    /// A symlink that is a home path.
+    struct Link: Hashable, Sendable {
+        /// The link's target in the task.
+        let target: String
+        /// Whether a task made the link, and it may not bring its target along.
+        var isForeign = false
+    }
+
+    /// The path as the source of an upload.
+    var source: PackSource {
+        var source = PackSource(path: real, destination: place ?? .root)
+        source.linkTarget = link?.target
+        return source
+    }
 
     /// Where this home-folder path is in the task's input and output trees.
-    var place: TreePath? { Self.place(of: name) }
+    var place: TreePath? { name.isEmpty ? .taskHome : Self.place(of: name) }
 
     static func place(of name: String) -> TreePath? {
         (try? TreePath("\(TreePath.taskHome)/\(name)")).flatMap {
@@ -31,35 +48,19 @@ struct HomePaths: Sendable {
     /// The arguments with placeholders that were expanded into one path per array member.
     var patterns: [String] = []
 
-    /// The home subfolders that are never sent: `.cache`, which the node provides, and the folders
-    /// with the client's logins and records.
-    private static let ownFolders = [".cache", ".config/magpie", ".local/state/magpie"]
-    /// Characters that start a placeholder, glob or variable, which is expanded only at run time.
-    private static let openCharacters: Set<Character> = ["{", "*", "?", "[", "$"]
-
     init() {}
 
     /// Selects the home-folder paths among a command's `words` and the explicitly `named` paths.
     ///
-    /// Only `named` paths may have components that start with a dot. `taken` lists the paths that
-    /// the task gets in another way; any path that overlaps them is skipped.
+    /// Only `named` paths may have components that start with a dot.
     ///
     /// - Throws: `ClientFailure` if there are too many paths.
-    init(
-        among words: [String], named: [String] = [], in home: UserHome, _ visible: VisiblePaths,
-        taken: [String]
-    ) throws {
-        var seen: Set<HomePath> = []
+    init(among words: [String], named: [String] = [], _ finder: HomePathFinder) throws {
+        var seen: Set<String> = []
         let candidates =
-            words.flatMap(home.pieces).compactMap { Self.path(for: $0, in: home, visible) }
-            + named.compactMap { Self.path(for: $0, in: home, visible, allowsDots: true) }
-        let found = candidates.filter { path in
-            guard seen.insert(path).inserted else { return false }
-            let typed = "\(home.real)/\(path.name)"
-            return !taken.contains {
-                $0.lies(in: typed) || typed.lies(in: $0) || path.real.lies(in: $0)
-            }
-        }
+            named.flatMap { finder.paths(for: $0, allowsDots: true) }
+            + words.flatMap(finder.home.pieces).flatMap { finder.paths(for: $0) }
+        let found = candidates.filter { seen.insert($0.name).inserted }
         let names = Set(found.map(\.name))
         all = found.filter { path in
             !LocalPath("/\(path.name)").ancestry.dropFirst().contains {
@@ -72,7 +73,21 @@ struct HomePaths: Sendable {
                     "the command names \(all.count) paths in your home, and fewer than \(TaskSpec.homePathsMax) "
                     + "can go along; name their folder too, with --home-path FOLDER")
         }
-        sent = all.filter { LocalPath($0.real).type != nil }
+        sent = all.filter { path in
+            guard let link = path.link else { return LocalPath(path.real).type != nil }
+            return !link.isForeign || contains(HomeLinks.end(of: path.real))
+        }
+    }
+
+    /// Says which links stay at home, although the task may replace them.
+    func notices(in home: UserHome) -> [String] {
+        all.filter { $0.link != nil && !sent.contains($0) }.map {
+            let end = HomeLinks.end(of: $0.real)
+            let isNameable = home.name(of: end).map { !$0.lies(in: ".cache") } == true
+            return
+                "the task will not see ~/\($0.name), a link that a task made to \(Shell.quoted(end))"
+                + (isNameable ? "; to send both, add: --home-path \(Shell.quoted(end))" : "")
+        }
     }
 
     /// Adds a tool's output folder, which is copied back; its current contents are not uploaded.
@@ -88,7 +103,7 @@ struct HomePaths: Sendable {
             let journals = place.journals.filter { !places.contains($0) }.map {
                 PackSource(path: path.real + "\($0)".dropFirst("\(place)".count), destination: $0)
             }
-            return [PackSource(path: path.real, destination: place)]
+            return [path.source]
                 + journals.filter { LocalPath($0.path).type == S_IFREG }
         }
     }
@@ -98,47 +113,9 @@ struct HomePaths: Sendable {
 
     /// The option that would send `path` with the task and copy it back; `nil` if none can.
     static func option(for path: String, in home: UserHome, _ visible: VisiblePaths) -> String? {
-        Self.path(for: path, in: home, visible).map {
-            "--home-path \(Shell.quoted("\(home.link ?? home.real)/\($0.name)"))"
+        HomePathFinder(home: home, visible: visible).paths(for: path).first.flatMap {
+            $0.link?.isForeign == true
+                ? nil : "--home-path \(Shell.quoted("\(home.link ?? home.real)/\($0.name)"))"
         }
-    }
-
-    private static func path(
-        for word: String, in home: UserHome, _ visible: VisiblePaths, allowsDots: Bool = false
-    )
-        -> HomePath?
-    {
-        let project = visible.project
-        var text = VisiblePaths.path(in: word)
-        if text.hasPrefix("../") {
-            // The current folder's path has no symlinks, so leading `..` can be resolved lexically.
-            let names = LocalPath(text).names
-            let rest = names.drop { $0 == ".." }
-            text =
-                "/"
-                + (LocalPath(project.folder).names.dropLast(names.count - rest.count) + rest)
-                .joined(separator: "/")
-        }
-        guard let whole = home.name(of: text) else { return nil }
-        let exists = LocalPath("\(home.real)/\(whole)").type != nil
-        let names = LocalPath(whole).names.prefix {
-            exists || !$0.contains(where: openCharacters.contains)
-        }
-        let typed = ([home.real] + names).joined(separator: "/")
-        // Reject paths that must not be sent, and words that only look like home paths: the
-        // project's path cut at a space, and lists like `a:/b`.
-        guard !names.isEmpty,
-            !names.contains(where: { allowsDots ? $0 == ".." : $0.hasPrefix(".") }),
-            !ownFolders.contains(where: {
-                "\(home.real)/\($0)".lies(in: typed) || typed.lies(in: "\(home.real)/\($0)")
-            }),
-            exists || !whole.contains(":/"),
-            !project.top.hasPrefix(typed + " "), let real = visible.missing(typed),
-            !project.top.lies(in: real), !home.real.lies(in: real), SoftwareView.isFree(real),
-            allowsDots || home.name(of: real).map({ "/\($0)".contains("/.") }) != true,
-            [nil, S_IFREG, S_IFDIR].contains(LocalPath(real).type),
-            NamedLinks.links(on: typed).allSatisfy(FileOrigins().isUsersLink)
-        else { return nil }
-        return HomePath(name: names.joined(separator: "/"), real: real)
     }
 }

@@ -1,5 +1,6 @@
 import Console
 import ControlAPI
+import FileTrees
 import Foundation
 import Model
 import OperatingSystem
@@ -49,19 +50,26 @@ struct HomePlan: Sendable {
     mutating func choosePaths(
         _ visible: VisiblePaths, for spec: SpecView, named: [String],
         beside software: SoftwarePlan?,
-        hasPython: Bool, shared: () async -> [String]
+        hasPython: Bool, shell: [String: String], shared: () async -> [String]
     ) async throws {
-        var taken = software?.places ?? []
-        paths = try HomePaths(among: words, named: named, in: home, visible, taken: taken)
+        // The node itself makes the link by which the shell has reached the project.
+        let logical = LocalPath(shell["PWD"] ?? "/").ancestry.first {
+            $0 != project.top && LocalPath($0).resolved == project.top
+        }
+        var finder = HomePathFinder(
+            home: home, visible: visible,
+            checkpoints: spec.checkpointFolders.compactMap { try? TreePath($0) },
+            projectLink: logical.flatMap(home.name))
+        finder.taken = software?.places ?? []
+        paths = try HomePaths(among: words, named: named, finder)
         if !paths.all.isEmpty, let shared = await shared().nonEmpty {
-            taken += shared
-            paths = try HomePaths(among: words, named: named, in: home, visible, taken: taken)
+            finder.taken += shared
+            paths = try HomePaths(among: words, named: named, finder)
         }
         let patterns = words.filter { $0.contains("{") && home.name(of: $0) != nil }
         if let filled = Self.filling(patterns, for: spec),
             let own = try? HomePaths(
-                among: words.filter { !patterns.contains($0) } + filled, named: named, in: home,
-                visible, taken: taken)
+                among: words.filter { !patterns.contains($0) } + filled, named: named, finder)
         {
             paths = own
             paths.patterns = patterns
@@ -81,7 +89,7 @@ struct HomePlan: Sendable {
                 || hasPython && !ProjectCode.mentioned(["import \(package)"], in: project).isEmpty
             if isUsed, !paths.contains(LocalPath("\(home.real)/\(folder)").destination),
                 visible.missing("\(home.real)/\(folder)") != nil,
-                !taken.contains(where: "\(home.real)/\(folder)".lies)
+                !finder.taken.contains(where: "\(home.real)/\(folder)".lies)
             {
                 paths.addOutput(folder, in: home)
             }

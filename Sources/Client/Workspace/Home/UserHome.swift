@@ -29,13 +29,16 @@ package struct UserHome: Sendable {
         guard starts.contains(where: { text.dropFirst().contains("\($0)/") }),
             LocalPath(text).type == nil
         else { return [word] }
-        return text.split { $0.isWhitespace || ",=\"'".contains($0) }.map { piece in
+        let words = text.split { $0.isWhitespace || "\"'".contains($0) }
+        return words.flatMap { ArgumentPaths.fields(of: String($0)) }.map { piece in
             // Strip a one-letter option, such as `-I` or `-o`, from the front of a path.
-            String(
-                piece.first == "-" && name(of: String(piece.dropFirst(2))) != nil
-                    ? piece.dropFirst(2) : piece)
+            let rest = String(piece.dropFirst(2))
+            return piece.first == "-" && name(of: rest) != nil ? rest : piece
         }
     }
+
+    /// Whether `path` lies in the home, and has a name there that begins with a dot.
+    func isHidden(_ path: String) -> Bool { name(of: path).map { "/\($0)".contains("/.") } == true }
 
     /// `path` relative to the home folder, without resolving it; `nil` if it is outside the home.
     ///

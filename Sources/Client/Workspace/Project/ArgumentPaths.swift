@@ -27,17 +27,38 @@ struct ArgumentPaths: Sendable {
             guard before.hasPrefix("-"), before.count <= 3, before.last == "c",
                 word.contains(where: \.isWhitespace)
             else {
-                return [word.isAbsolutePath ? word : word.keyAndValue?.value ?? word]
+                return [beginsAsPath(word) ? word : word.keyAndValue?.value ?? word]
             }
             // Split an inline script into words. If the script has a `cd`, skip `..` paths, since
             // the folder that they start from is unknown.
             let words = word.replacing("HOME\"/", with: "HOME/").split {
-                $0.isWhitespace || "\"';|&<>()=,".contains($0)
-            }.map(
-                String.init)
+                $0.isWhitespace || "\"';|&<>()".contains($0)
+            }.flatMap { fields(of: String($0)) }
             return words.filter { !(words.contains("cd") && $0.hasPrefix("..")) }
         }
         return Array(parts.prefix(partCountMax)).filter { !$0.isEmpty }.distinct
+    }
+
+    /// Splits a word at `=` and `,`, except inside a path such as `../runs/lr=0.1,seed=2`.
+    static func fields(of word: String) -> [String] {
+        var fields: [String] = []
+        for item in word.fields(separatedBy: ",") {
+            let pieces = item.fields(separatedBy: "=")
+            for (index, piece) in pieces.enumerated() {
+                guard let last = fields.last, beginsAsPath(last), !beginsAsPath(piece),
+                    index > 0 || last.contains("=") && pieces.count > 1
+                else {
+                    fields.append(piece)
+                    continue
+                }
+                fields[fields.count - 1] += (index > 0 ? "=" : ",") + piece
+            }
+        }
+        return fields.filter { !$0.isEmpty }
+    }
+
+    private static func beginsAsPath(_ word: String) -> Bool {
+        ["/", "./", "../", "~/", "$HOME/", "${HOME}/"].contains(where: word.hasPrefix)
     }
 
     /// The warnings; read this after the project has been walked.

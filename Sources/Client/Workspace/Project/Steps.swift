@@ -12,10 +12,11 @@ package struct Steps {
     private let plan: UploadPlan
     private let api: BlobAPI
     private let origins = UploadCacheFolder()?.origins(for: "") ?? FileOrigins()
+    private let home = LocalUser.current.home
     private var user: String?
     /// The tasks that were looked up; `nil` for one that is no longer kept.
     private var known: [String: TaskView?] = [:]
-    private var writtenFiles: [DependencyView: [TreePath: Int64]] = [:]
+    private var listed: [DependencyView: StepFiles?] = [:]
     /// What to tell the user.
     package private(set) var notices: [String] = []
 
@@ -27,12 +28,10 @@ package struct Steps {
     /// The maximum number of paths that a task inherits one by one from an ancestor task; above it,
     /// the task inherits all of the ancestor's files.
     ///
-    /// This applies to results that are already downloaded, but that ignore rules keep out of the
-    /// upload.
+    /// This applies to results that are already downloaded, but that the upload lacks.
     private static let missedPathsMax = 16
-    /// An ancestor array's files are checked for local edits only if the array has at most this
-    /// many chunks.
-    private static let comparedChunksMax = 1_000
+    /// The maximum number of paths listed in one notice.
+    private static let shownMax = 10
 
     /// Prepares to find the files that a task inherits from its parents; sends no request.
     package init(in project: Project, beside plan: UploadPlan, _ api: BlobAPI) {
@@ -45,7 +44,7 @@ package struct Steps {
     }
 
     /// Warns if an ended task saw files that a parent had deleted without `--delete`, or lacked
-    /// what a parent wrote in a data set.
+    /// what a parent wrote in a data set or outside its home paths.
     package static func showLostChanges(
         for task: TaskView, sentAs spec: SpecView?, _ connection: Connection
     ) async {
@@ -58,6 +57,14 @@ package struct Steps {
             func line(_ cause: OutputRemark.Cause) -> String? {
                 step.remarks.first { $0.cause == cause.rawValue }
                     .map { "earlier step \(name): \($0.message)" }
+            }
+            // `expand` has named the files of a step that had ended by then.
+            if step.ended ?? "" > task.submitted,
+                step.remarks.contains(where: { $0.cause == OutputMarks.unnamedCause })
+            {
+                Output.notice(
+                    "this task lacked what the earlier step \(name) wrote in the home; \(cure(forUnnamedOf: id))"
+                )
             }
             if spec.data != nil { Output.notice(line(.dataChanges)) }
             guard step.spec?.delete != true, let deletions = line(.deletedInputs) else { continue }
@@ -80,7 +87,8 @@ package struct Steps {
         // Skip the oldest ancestor tasks as long as their files are already downloaded. Once one
         // ancestor is needed, so are all later ones, or its files would overwrite theirs in the new
         // task.
-        let oldest = (implied + explicit).map(\.task).filter { !isMerged($0) }.min()
+        let all = implied + explicit
+        let oldest = all.map(\.task).filter { !isMerged($0) }.min()
         let fetched = implied.filter { step in oldest.map { step.task < $0 } ?? true }
         implied = implied.dropFirst(fetched.count).filter { hasFiles($0.task) }
         let missed = await missedParts(of: fetched, before: implied + explicit)
@@ -89,6 +97,7 @@ package struct Steps {
             uploads.insert(step, at: uploads.firstIndex { $0.task > step.task } ?? uploads.endIndex)
         }
         for upload in uploads.prefix(Self.ancestorsMax) { await noteHiddenEdits(by: upload) }
+        await noteUnnamedFiles(of: all)
         if let steps = implied.map(\.task).distinct.nonEmpty {
             let commands = steps.filter { !isMerged($0) }.map { "client cp \($0.suffix(12)):" }
             notices.append(
@@ -186,90 +195,152 @@ package struct Steps {
         (known[id] ?? nil)?.name.map { "\($0) (\(id.suffix(12)))" } ?? "task \(id.suffix(12))"
     }
 
-    /// Returns dependencies that supply the ancestor tasks' files which the upload leaves out even
-    /// though they were downloaded, such as ignored files.
+    /// Returns dependencies that supply those files of fetched steps which the upload lacks, since
+    /// they are ignored, unnamed in the home, deleted, or never came.
     ///
-    /// It also adds a notice about files that another run has since overwritten.
+    /// It adds a notice about each step's files of which the task gets another version.
     private mutating func missedParts(of fetched: [DependencyView], before later: [DependencyView])
         async -> [DependencyView]
     {
         guard !fetched.isEmpty else { return [] }
-        var (seen, parts) = (Set<TreePath>(), [DependencyView]())
+        // Newest first, since only the last step that wrote or deleted a path counts.
+        var (settled, parts, newer) = (Set<TreePath>(), [DependencyView](), [DependencyView]())
         for upload in later.suffix(Self.ancestorsMax) {
-            seen.formUnion(await written(by: upload).keys)
+            guard let files = await files(of: upload) else { continue }
+            settled.formUnion(files.deleted.union(files.written.keys))
         }
+        var unchecked = fetched.dropLast(Self.ancestorsMax).map(\.task)
         for step in fetched.suffix(Self.ancestorsMax).reversed() {
-            var (own, others) = ([TreePath](), [TreePath]())
-            for (path, made) in await written(by: step).sorted(by: { $0.key < $1.key })
-            where seen.insert(path).inserted {
-                guard let time = origins.downloadTime(of: path, in: project.top) else { continue }
-                // A download never gives a file a later mtime than it had in the task, so a newer
-                // local file must come from another run.
-                if time > made { others.append(path) } else { own.append(path) }
+            guard let files = await files(of: step) else {
+                unchecked.append(step.task)
+                continue
             }
-            let unsent = plan.unsentTops(of: own)
-            let paths = unsent.count > Self.missedPathsMax ? [""] : unsent.map(\.description)
+            let own = files.written.filter { !$0.key.lies(inAnyOf: settled) }
+            settled.formUnion(files.deleted.union(own.keys))
+            if !own.isEmpty { newer.append(step) }
+            guard let paths = missedPaths(among: own, of: step) else {
+                // All of this step's files would hide those of the later ones.
+                parts = newer
+                continue
+            }
             parts += paths.map {
-                DependencyView(task: step.task, condition: step.condition, upload: $0)
+                DependencyView(task: step.task, condition: step.condition, upload: "\($0)")
             }
-            guard let first = others.first,
-                let names = others.reduce(into: PathTally(), { $0.add($1) }).text
-            else { continue }
-            let source = step.task + (others.count == 1 ? ":\(first)" : "")
+        }
+        if let steps = unchecked.distinct.map(name).nonEmpty {
             notices.append(
-                "the task will see a later run's \(names), and not the version from \(name(of: step.task)); to "
-                    + "use that one, add --upload-from \(Shell.quoted(source))")
+                "cannot check whether you still have the files of \(steps.abridged); the task gets yours as they are"
+            )
         }
         return parts
     }
 
-    /// The files that an ancestor task has written so far, each with its latest mtime.
-    private mutating func written(by upload: DependencyView) async -> [TreePath: Int64] {
-        if let files = writtenFiles[upload] { return files }
-        guard let task = known[upload.task] ?? nil,
-            task.array?.chunks ?? 0 <= Self.comparedChunksMax,
-            !task.allOutputs.contains(where: { $0.lost == true }),
-            let top = try? TreePath(upload.upload ?? "")
-        else { return [:] }
-        var parts = task.storedParts
-        if task.array != nil {
-            try? await task.forEachEndedChunk(api.connection) {
-                parts += $0.map { ResultPart($0, of: task.id) }
-            }
+    /// The paths to take from a fetched step; `nil` to take all. Names the files that then differ.
+    private mutating func missedPaths(among files: [TreePath: StepFile], of step: DependencyView)
+        -> [TreePath]?
+    {
+        let all = standings(of: files, from: step.task)
+        // A journal or an index must not come back beside another version of its main file.
+        let own = all.filter { path, standing in
+            guard standing == .missing, let main = path.mainFile else { return true }
+            return all[main] == .missing || !path.isJournal && all[main] ?? .same == .same
         }
-        let reader = PartReader(api)
-        writtenFiles[upload] = try? await reader.blocking { [parts] in
-            try reader.fetchManifests(of: parts)
-            var files: [TreePath: Int64] = [:]
-            for part in parts {
-                guard let (manifest, source) = try part.files.map(reader.open) else { continue }
-                let marks = try reader.marks(of: part)
-                try manifest.forEachEntry(from: source) {
-                    guard $0.kind == .file, top.contains($0.path), marks.isMade($0.path),
-                        !"\($0.path)".lies(in: ".git"), !$0.path.isBytecode
-                    else { return }
-                    files[$0.path] = max(files[$0.path] ?? .min, $0.modifiedNanoseconds)
-                }
-            }
-            return files
+        var taken = Set(plan.unsentTops(of: Array(own.keys)))
+        taken.formUnion(own.filter { $1 == .missing && !$0.lies(inAnyOf: taken) }.keys)
+        if taken.count > Self.missedPathsMax {
+            // Taking everything would hide the user's edits, so rather name what is missing.
+            taken = Set(plan.unsentTops(of: own.filter { $1 == .same }.map(\.key)))
+            guard taken.count <= Self.missedPathsMax else { return nil }
         }
-        return writtenFiles[upload] ?? [:]
+        let phrases: KeyValuePairs<StepFile.Standing, String> = [
+            .replaced: "a later run's", .reverted: "an earlier run's", .edited: "your own",
+            .missing: "no or an older",
+        ]
+        let differing = own.filter { $1 != .same && !$0.lies(inAnyOf: taken) }
+        for (standing, phrase) in phrases {
+            let paths = differing.filter { $1 == standing }.map(\.key)
+            guard let names = Self.names(paths) else { continue }
+            let isOnly = differing.count == 1 && taken.isEmpty
+            let source = step.task + (isOnly ? ":\(paths[0])" : "")
+            notices.append(
+                "the task will see \(phrase) \(names), and not the version from \(name(of: step.task)); to "
+                    + "use that one, add --upload-from \(Shell.quoted(source))")
+        }
+        return taken.sorted()
+    }
+
+    /// The files that an ancestor task has written so far; `nil` if they cannot be listed.
+    private mutating func files(of upload: DependencyView) async -> StepFiles? {
+        if let files = listed[upload] { return files }
+        guard let task = known[upload.task] ?? nil, let top = try? TreePath(upload.upload ?? "")
+        else { return nil }
+        let files = await StepFiles.read(task, below: top, api)
+        listed[upload] = .some(files)
+        return files
+    }
+
+    /// Compares a step's files with those in the project and in the home.
+    private func standings(of files: [TreePath: StepFile], from step: String)
+        -> [TreePath: StepFile.Standing]
+    {
+        let since = MergeOptions.submissionTime(of: step) ?? .min
+        var standings: [TreePath: StepFile.Standing] = [:]
+        for (path, file) in files {
+            var local = Array("\(project.top)/".utf8) + path.bytes
+            if let home, TreePath.taskHome.contains(path) {
+                local = Array(home.utf8) + path.bytes.dropFirst(TreePath.taskHome.bytes.count)
+            }
+            standings[path] = file.standing(at: local, since: since, origins)
+        }
+        return standings
     }
 
     /// Warns if an ancestor task's outputs will override local edits made since its submission.
     private mutating func noteHiddenEdits(by upload: DependencyView) async {
-        guard let task = known[upload.task] ?? nil,
-            let since = MergeOptions.submissionTime(of: task.id)
+        guard MergeOptions.submissionTime(of: upload.task) != nil,
+            let files = await files(of: upload)
         else { return }
-        var hidden = PathTally()
-        for path in await written(by: upload).keys.sorted()
-        where origins.isEdited(path, in: project.top, since: since) {
-            hidden.add(path)
-        }
-        guard let names = hidden.text else { return }
+        let edited = standings(of: files.written, from: upload.task).filter { $1 == .edited }
+        guard let names = Self.names(edited.map(\.key)) else { return }
+        let cure =
+            plan.unsentTops(of: edited.map(\.key)).isEmpty || !isMerged(upload.task)
+            ? "run 'client cp \(upload.task):', and then name that step with --after"
+            : "send it with --upload or --home-path"
         notices.append(
-            "the task will see the version from \(name(of: task.id)), and not your later edit, of \(names); to "
-                + "use yours, run 'client cp \(task.id):', and then name that step with --after")
+            "the task will see the version from \(name(of: upload.task)), and not your later edit, of \(names); to "
+                + "use yours, \(cure)")
+    }
+
+    /// Warns of files in the steps' homes that are no outputs, unless the upload has them.
+    private mutating func noteUnnamedFiles(of steps: [DependencyView]) async {
+        let sent = Set(plan.homePaths.compactMap(\.place))
+        for step in steps.suffix(Self.ancestorsMax) {
+            guard let files = await files(of: step) else { continue }
+            let lacking = standings(of: files.unnamed, from: step.task).filter {
+                $1 != .same || !$0.lies(inAnyOf: sent)
+            }
+            guard let names = Self.names(lacking.map(\.key)) else { continue }
+            notices.append(
+                "the task will not see \(names) from \(name(of: step.task)); \(Self.cure(forUnnamedOf: step.task))"
+            )
+        }
+    }
+
+    private static func cure(forUnnamedOf step: String) -> String {
+        "to pass such files on, run: \(HomeNotices.command(for: step)); then name them with --home-path"
+    }
+
+    private static func names(_ paths: [TreePath]) -> String? {
+        paths.sorted().prefix(shownMax).map { FileTreeError.quoted($0.shownFromHome) }.nonEmpty?
+            .listed(of: paths.count)
+    }
+}
+
+extension TreePath {
+    /// Whether this path, or a folder above it, is among `paths`.
+    fileprivate func lies(inAnyOf paths: Set<TreePath>) -> Bool {
+        !paths.isEmpty
+            && sequence(first: self) { $0.isRoot ? nil : $0.parent }.contains(where: paths.contains)
     }
 }
 

@@ -1,6 +1,7 @@
 package import APIClient
 import Console
 package import ControlAPI
+import FileTrees
 import Model
 
 /// Prints the nodes' notices about a task's or an array's results, without duplicates.
@@ -44,6 +45,14 @@ package struct FileNotices {
 extension TaskView {
     /// The task's remarks, one per cause; "no results" is omitted if any rank has results.
     package var remarks: [RemarkView] {
+        nodesRemarks.map {
+            guard $0.cause == OutputMarks.unnamedCause else { return $0 }
+            let cure = "to get them, run: \(HomeNotices.command(for: id))"
+            return RemarkView(cause: $0.cause, message: "\($0.message); \(cure)")
+        }
+    }
+
+    private var nodesRemarks: [RemarkView] {
         guard let ranks else { return outputs?.remarks ?? [] }
         let isEmpty = { (remark: RemarkView) in remark.cause == OutputRemark.Cause.noResult.rawValue
         }
@@ -76,8 +85,9 @@ extension RemarkView {
         case .homeSettings:
             !Memo.advice.add([(try? Project.find())?.key(for: message) ?? message]).isEmpty
         case .memoryKill, .killedWriter, .strayFiles, .homeFiles, .missingLocale, .processLimit,
-            .dataChanges, .dataCopies, nil:
+            .dataChanges, .dataCopies:
             true
+        case nil: cause != OutputMarks.unnamedCause
         }
     }
 }

@@ -17,6 +17,8 @@ struct TaskResults {
         var isInputs = false
         /// The `--download` patterns; set only for an attached run, which takes no snapshots.
         var runPatterns: [String]?
+        /// Whether the files of the task's home that are no outputs are wanted too.
+        var takesUnnamed = false
     }
 
     /// The task, read again if it ended during a snapshot.
@@ -61,7 +63,9 @@ struct TaskResults {
 
     /// Passes all result parts to `handle`; for an array, each call gets a batch of ended chunks.
     func forEachBatch(_ handle: ([ResultPart]) async throws -> Void) async throws {
-        guard task.array != nil, !choice.isInputs else { return try await handle(parts) }
+        guard task.array != nil, !choice.isInputs else {
+            return try await handle(parts + unnamed(in: parts))
+        }
         let replacements = try retry?.replacements() ?? [:]
         var notices = FileNotices()
         func take(_ chunks: [ChunkView]) async throws {
@@ -70,13 +74,18 @@ struct TaskResults {
             for (index, part) in parts.enumerated() {
                 parts[index].replacedBy = part.resultDigest.flatMap { replacements[$0] } ?? []
             }
-            try await handle(parts.filter { $0.unstored == nil })
+            try await handle(parts.filter { $0.unstored == nil } + unnamed(in: parts))
             for part in parts where part.unstored != nil {
                 try await handle([try await snapshots.borrowing(part)])
             }
         }
         if let retry { return try await take(retry.chunks) }
         try await task.forEachEndedChunk(api.connection, take)
+    }
+
+    /// The wanted parts with files of the task's home that `parts` hold beside their outputs.
+    func unnamed(in parts: [ResultPart]) -> [ResultPart] {
+        choice.takesUnnamed ? parts.compactMap(\.unnamedHomeFiles) : []
     }
 
     /// The error for a path that selects nothing.

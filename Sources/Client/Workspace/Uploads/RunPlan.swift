@@ -126,8 +126,9 @@ package struct RunPlan {
                 in: project, for: spec, beside: software, home: shell["HOME"], onNodes: onNodes)
             try await home?.choosePaths(
                 visible, for: spec, named: files.homePaths, beside: software, hasPython: hasPython,
-                shared: cluster.sharedFolders)
+                shell: shell, shared: cluster.sharedFolders)
             if let home {
+                notices += home.paths.notices(in: home.home)
                 visible.add(home.paths, in: home.home)
                 try uploads.add(home.paths, for: spec)
                 leftBehind.homeOption = { [visible] in
@@ -307,7 +308,7 @@ package struct RunPlan {
                 fields.append(
                     (
                         "Also sent",
-                        "\(name), \(try size([PackSource(path: path.real, destination: path.place ?? .root)], omitsBytecode: false))"
+                        "\(name), \(try size([path.source], omitsBytecode: false))"
                     ))
             }
         }

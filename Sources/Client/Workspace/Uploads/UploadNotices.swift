@@ -6,7 +6,8 @@ import Model
 
 /// Warns of the files that an upload has omitted.
 struct UploadNotices: Sendable {
-    /// The folders that a task has besides its inputs: system folders, volumes and data sets.
+    /// The folders that a task has besides its inputs: system folders, volumes, home paths and
+    /// data sets.
     ///
     /// An uploaded symlink that points into one of them may be valid in the task.
     private let providedFolders: [[String]]
@@ -25,7 +26,10 @@ struct UploadNotices: Sendable {
     init(for spec: SpecView, beside software: SoftwarePlan? = nil, in project: Project? = nil) {
         self.project = project
         let volumes = (spec.volumes ?? []).compactMap { try? Quantities.volume($0).target }
-        providedFolders = (Self.systemFolders + volumes + DataPaths.all(of: spec)).map {
+        let inHome: [String] = [spec.localHome, spec.homeLink].compactMap { $0 }.flatMap { home in
+            (spec.homePaths ?? []).map { "\(home)/\($0)" }
+        }
+        providedFolders = (Self.systemFolders + volumes + inHome + DataPaths.all(of: spec)).map {
             LocalPath($0).names
         }
         installed = software?.folders.flatMap(\.sources).map(\.path) ?? []

@@ -112,7 +112,7 @@ package struct UploadPlan: Sendable {
         homePaths = paths.all
         // Send a Git checkout's .git without credentials, as is done for the project.
         var (own, repositories) = (paths.sources, [PackSource]())
-        for (index, source) in own.enumerated() {
+        for (index, source) in own.enumerated() where source.linkTarget == nil {
             own[index].omittedPaths = DataPaths.all(of: spec).map { LocalPath($0).destination }
                 .filter { $0.lies(in: source.path) }
                 .compactMap {

@@ -59,7 +59,7 @@ extension OutputsView {
         var notices: [String] = []
         var remarks = ChunkRemarks(of: array)
         results.forEach(below: task.state.isTerminal ? .max : ResultPage.chunkCount) { chunk in
-            remarks.add(chunk.outputs.remarks, of: chunk.number)
+            remarks.add(chunk.outputs, of: chunk.number)
             guard task.spec.files != nil else { return }
             if let cause = chunk.outputs.failure {
                 unstored = unstored ?? (chunk.number, cause, 0)

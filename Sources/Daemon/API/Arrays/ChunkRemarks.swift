@@ -15,13 +15,15 @@ struct ChunkRemarks {
 
     private let array: ArraySpec
     private var tallies: [OutputRemark.Cause: Tally] = [:]
+    private var derived: [RemarkView] = []
 
     init(of array: ArraySpec) {
         self.array = array
     }
 
-    mutating func add(_ remarks: [OutputRemark], of chunk: Int) {
-        for remark in remarks {
+    mutating func add(_ outputs: AttemptOutputs, of chunk: Int) {
+        if derived.isEmpty { derived = outputs.derivedRemarks }
+        for remark in outputs.remarks {
             var tally = tallies[remark.cause] ?? Tally(first: remark)
             if tally.chunks.count < Self.namedMax {
                 tally.chunks.append(chunk)
@@ -35,12 +37,12 @@ struct ChunkRemarks {
 
     /// The merged remarks, if any.
     var views: [RemarkView]? {
-        guard !tallies.isEmpty else { return nil }
-        return OutputRemark.Cause.allCases.compactMap { tallies[$0] }.map {
+        let stored = OutputRemark.Cause.allCases.compactMap { tallies[$0] }.map {
             let remark = $0.pathsDiffer ? $0.first.amongOthers : $0.first
             return RemarkView(
                 cause: remark.cause.rawValue, message: "\(members(of: $0)): \(remark.message)")
         }
+        return (stored + derived).nonEmpty
     }
 
     private func members(of tally: Tally) -> String {
