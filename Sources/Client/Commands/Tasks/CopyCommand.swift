@@ -15,7 +15,7 @@ struct CopyCommand: AsyncParsableCommand {
             PATH, all of the task's outputs are copied. A PATH in a folder of --checkpoint comes \
             from the newest checkpoint, also while the task is queued or its node is gone. \
             'client status' shows the older checkpoint and the set-aside folders for --from, and \
-            what earlier attempts have left for --attempt.
+            what earlier attempts have left for --attempt. 'TASK:~' copies what a project's task wrote in its home to the same places in yours.
 
             If the destination is a folder or ends with '/', PATH is copied into it; otherwise \
             the copy gets that name. Missing folders are created. A local file that has changed \

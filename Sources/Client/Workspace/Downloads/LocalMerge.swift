@@ -10,10 +10,13 @@ final class LocalMerge {
     private struct Examples {
         private(set) var first: [String] = []
         private(set) var count = 0
+        /// The folders that hold the items' backups.
+        private(set) var folders: [String] = []
 
         static let countMax = 3
 
-        mutating func add(_ text: String) {
+        mutating func add(_ text: String, in folder: String? = nil) {
+            if let folder, !folders.contains(folder) { folders.append(folder) }
             if first.count < Self.countMax { first.append(text) }
             count += 1
         }
@@ -49,7 +52,6 @@ final class LocalMerge {
     private var nextEditSearch = ContinuousClock.now
 
     private var replaced = Examples()
-    private var replacedFolders: [String] = []
     private var unkept = (paths: Examples(), cause: "")
     private var withdrawn = Examples()
     private var outdated = Examples()
@@ -167,7 +169,9 @@ final class LocalMerge {
     func noteLeftOut() { hasLeftOut = true }
 
     private func takeReport() -> [String] {
-        let replacedFolder = replacedFolders.map(user.shown).distinct.joined(separator: " and ")
+        func place(_ items: Examples) -> String {
+            items.folders.map(user.shown).distinct.joined(separator: " and ")
+        }
         var lines = untouched.sorted { $0.key < $1.key }.map(\.value)
         if lines.count > Self.untouchedCountMax {
             lines[Self.untouchedCountMax] = "client: left more such folders as they are"
@@ -182,16 +186,17 @@ final class LocalMerge {
         if replaced.count > 0 {
             let versions = replaced.count == 1 ? "version is" : "versions are"
             lines.append(
-                "client: replaced \(replaced.text); the old \(versions) in \(replacedFolder)")
+                "client: replaced \(replaced.text); the old \(versions) in \(place(replaced))")
         }
         if companions.count > 0 {
             lines.append(
-                "client: moved \(companions.text) to \(replacedFolder), since they do not fit the "
+                "client: moved \(companions.text) to \(place(companions)), since they do not fit the "
                     + "task's version")
         }
         if withdrawn.count > 0 {
             lines.append(
-                "client: moved \(withdrawn.text), which the task has removed, to \(replacedFolder)")
+                "client: moved \(withdrawn.text), which the task has removed, to \(place(withdrawn))"
+            )
         }
         if dangling.count > 0 {
             let links = dangling.count == 1 ? "a link came" : "links came"
@@ -212,7 +217,7 @@ final class LocalMerge {
         lines += home.take(for: task).map { "client: \($0)" } + takeLinesOnParts()
         (replaced, dangling, untouched) = (Examples(), Examples(), [:])
         (withdrawn, companions, isBackdated) = (Examples(), Examples(), false)
-        (replacedFolders, unkept.paths) = ([], Examples())
+        unkept.paths = Examples()
         return conflicts.take() + lines
     }
 
@@ -257,15 +262,12 @@ final class LocalMerge {
     func add(_ note: MergeNote, canRepeat: Bool) {
         switch note {
         case .replaced(let path, let folder):
-            replaced.add(Self.shown(path))
-            noteBackup(in: folder)
+            replaced.add(Self.shown(path), in: folder)
         case .companions(let others, let path, let folder):
             let names = others.map(Self.shown).joined(separator: " and ")
-            companions.add("\(names) with the old \(Self.shown(path))")
-            noteBackup(in: folder)
+            companions.add("\(names) with the old \(Self.shown(path))", in: folder)
         case .withdrawn(let path, let folder):
-            withdrawn.add(withdrawn.count < Examples.countMax ? user.shown(path) : path)
-            noteBackup(in: folder)
+            withdrawn.add(withdrawn.count < Examples.countMax ? user.shown(path) : path, in: folder)
         case .dangling(let path, let target) where target.contains("/.cache/"):
             home.addCacheLink(Self.shown(path), to: target)
         case .dangling(let path, let target): dangling.add("\(Self.shown(path)) -> \(target)")
@@ -290,10 +292,6 @@ final class LocalMerge {
                 + "made; \(upload)to get the "
                 + "task's, run: client cp \(Shell.quoted("\(task):\(path)")) FOLDER"
         }
-    }
-
-    private func noteBackup(in folder: String) {
-        if !replacedFolders.contains(folder) { replacedFolders.append(folder) }
     }
 
     /// Advice on making downloads follow `link`; `path` is the entry to copy again, if any.
