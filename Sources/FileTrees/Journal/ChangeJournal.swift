@@ -11,6 +11,8 @@ package final class ChangeJournal {
     var offers: [Int: [TreePath: MergeRound.Offer]] = [:]
     /// The databases from rounds that a local reader has changed, and that later rounds may back up.
     var reclaimed: Set<FileStatus> = []
+    /// The fingerprints of the files that a rank or chunk has found in place, and so left untouched.
+    var confirmed: Set<UInt64> = []
 
     private let folder: JournalFolder?
     private let header: JournalHeader

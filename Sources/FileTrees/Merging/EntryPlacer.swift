@@ -221,6 +221,9 @@ final class EntryPlacer {
         if !status.isSameFile(as: local) || mark != journal.entry(leaving: local)?.round {
             journal.record(journal.draft(target, being: local), leaving: status, round: mark)
         }
+        if status == local, options.lineage.group != nil {
+            journal.confirmed.insert(local.fingerprint)
+        }
         noteWritten(status, as: new.entry)
         cache?.replace(with: status)
     }

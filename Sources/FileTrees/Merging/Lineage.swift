@@ -19,10 +19,14 @@ package struct Lineage {
     var task: String { group ?? author }
 
     /// Whether a local file has not changed since the first submission.
-    func isOld(_ local: FileStatus) -> Bool {
-        guard let submittedNanoseconds else { return false }
+    func isOld(_ local: FileStatus) -> Bool { local.isUnchanged(since: submittedNanoseconds) }
+}
+
+extension FileStatus {
+    /// Whether the file has not changed since a Unix time; `false` without one.
+    func isUnchanged(since nanoseconds: Int64?) -> Bool {
         // A coarse timestamp is rounded down, so the change may have been later than it says.
-        return local.changedNanoseconds <= submittedNanoseconds
-            - FileClock.resolution(of: local.changedNanoseconds)
+        nanoseconds.map { changedNanoseconds <= $0 - FileClock.resolution(of: changedNanoseconds) }
+            ?? false
     }
 }

@@ -11,12 +11,15 @@ extension MergeOptions {
             || original.map(lineage.isOld) == true
             || origins.wasDownloaded(local, by: FileOrigins.uploadAuthor)
         var origin = origin(of: local, round: entry?.round)
-        // With `--force`, the files of ranks and chunks count as unchanged up to this download's start.
-        if origin == .sibling, isUnchanged { origin = .download }
+        let isForced = local.isUnchanged(since: forcedUntilNanoseconds)
+        if origin == .sibling, isUnchanged || isForced,
+            !journal.confirmed.contains(local.fingerprint)
+        {
+            origin = .download
+        }
         return MergeRule.Facts(
-            origin: origin, hasChanged: !isUnchanged,
-            isProtected: protectsAll,
-            isForced: force)
+            origin: origin, hasChanged: !isUnchanged, isProtected: protectsAll,
+            isForced: force || isForced)
     }
 
     func action(for facts: MergeRule.Facts) -> MergeRule.Action {

@@ -6,6 +6,8 @@ package struct MergeOptions {
     package var writer = 0
     /// Whether files and links are replaced even if they have changed.
     package var force = false
+    /// The Unix time up to which changes give way to a rank or chunk; later ones may be another's.
+    package var forcedUntilNanoseconds: Int64?
     /// Tells which local files were uploaded or downloaded; any other file is backed up before it
     /// is replaced.
     package var origins = FileOrigins()

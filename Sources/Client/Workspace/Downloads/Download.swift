@@ -346,7 +346,7 @@ package final class Download: @unchecked Sendable {
         }
         // If a folder is copied onto a local file, keep the file and put the folder beside it.
         if selection.lastFile?.path != selection.subpath, LocalPath(path).type == S_IFREG {
-            options.lineage.submittedNanoseconds = nil
+            (options.lineage.submittedNanoseconds, options.forcedUntilNanoseconds) = (nil, nil)
         }
         // If an earlier round has created the folder, don't nest a copy inside it.
         if isRenaming, rounds != nil, !destination.namesCopy { options.takesContent = true }

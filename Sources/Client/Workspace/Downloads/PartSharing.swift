@@ -46,7 +46,8 @@ final class PartSharing {
         // overwrite another's file.
         let start = startNanoseconds
         options.lineage.submittedNanoseconds =
-            force ? start : options.lineage.submittedNanoseconds.map { min($0, start) }
+            options.lineage.submittedNanoseconds.map { min($0, start) }
+        if force { options.forcedUntilNanoseconds = start }
         let replaced = try reader.replacedFiles(of: part, manifest)
         options.isExcluded = { [local, isExcluded = options.isExcluded] path in
             if isExcluded(path) { return true }
