@@ -395,6 +395,20 @@ int magpie_copy_acl(int from, int to) {
     return fchmod(to, status.st_mode & 07777);
 }
 
+int magpie_has_writer(int descriptor) {
+    // A broken lease sends a signal, and the default one would end this process.
+    if (fcntl(descriptor, F_SETSIG, SIGURG) != 0) return 0;
+    if (fcntl(descriptor, F_SETLEASE, F_RDLCK) == 0) {
+        fcntl(descriptor, F_SETLEASE, F_UNLCK);
+        return 0;
+    }
+    struct statfs system;
+    if (errno != EAGAIN || fstatfs(descriptor, &system) != 0) return 0;
+    // These refuse every lease that their server has not granted.
+    const uint32_t type = (uint32_t)system.f_type, cifs = 0xFF534D42, smb2 = 0xFE534D42;
+    return type != NFS_SUPER_MAGIC && type != cifs && type != smb2;
+}
+
 int magpie_rename_new(int directory, const char *from, const char *to) {
     if (renameat2(directory, from, directory, to, RENAME_NOREPLACE) == 0) return 0;
     if (errno != EINVAL && errno != ENOSYS) return -1;

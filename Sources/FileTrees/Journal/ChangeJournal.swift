@@ -137,14 +137,18 @@ package final class ChangeJournal {
         if entry.version == .inPlace {
             entry.version =
                 backup.folder.realPath.map { .kept($0.appending(backup.name[...])) } ?? .nowhere
+            if log.prepare() { entry.spare = versions?.link(backup) }
         }
         return folder
     }
 
     /// Records what a change is about to leave.
-    func record(_ draft: JournalEntry, leaving after: FileStatus?, round: JournalEntry.Round?) {
+    func record(
+        _ draft: JournalEntry, leaving after: FileStatus?, round: JournalEntry.Round?,
+        checksum: UInt64? = nil
+    ) {
         var entry = draft
-        (entry.after, entry.round) = (after, round)
+        (entry.after, entry.afterChecksum, entry.round) = (after, checksum, round)
         if entry.version == .inPlace, entry.before?.kind != .folder { entry.isAltered = true }
         log.add(entry)
     }

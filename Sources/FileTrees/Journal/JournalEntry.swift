@@ -23,12 +23,16 @@ struct JournalEntry: Equatable {
     /// What was there before the download.
     var before: FileStatus?
     var version = Version.nowhere
+    /// A second hard link to a version in `.magpie/replaced`, which `git clean` cannot reach.
+    var spare: TreePath?
     /// Whether the download has changed the old file itself: its mode, its time or its length.
     var isAltered = false
     /// The checksum of the old content, if the download has appended to it.
     var checksum: UInt64?
     /// What the latest change leaves; the journal has it before the folder does.
     var after: FileStatus?
+    /// The checksum of that file, by which `undo` knows it after `git stash pop` or `touch`.
+    var afterChecksum: UInt64?
     /// What the latest change found, which is still there if the client died just then.
     var previous: FileStatus?
     var round: Round?
@@ -62,8 +66,10 @@ extension JournalEntry {
         case 2: version = .kept(try readPath())
         default: throw .malformed
         }
+        spare = try reader.bool() ? try readPath() : nil
         isAltered = try reader.bool()
         checksum = try reader.bool() ? try reader.fixed64() : nil
+        afterChecksum = try reader.bool() ? try reader.fixed64() : nil
         guard try reader.bool() else { return }
         round = Round(
             writer: Int(try reader.signed()), attempt: Int(try reader.signed()),
@@ -79,9 +85,13 @@ extension JournalEntry {
         }
         writer.byte(version == .nowhere ? 0 : version == .inPlace ? 1 : 2)
         if case .kept(let place) = version { writer.blob(place.bytes) }
+        writer.bool(spare != nil)
+        if let spare { writer.blob(spare.bytes) }
         writer.bool(isAltered)
-        writer.bool(checksum != nil)
-        if let checksum { writer.fixed64(checksum) }
+        for sum in [checksum, afterChecksum] {
+            writer.bool(sum != nil)
+            if let sum { writer.fixed64(sum) }
+        }
         writer.bool(round != nil)
         guard let round else { return }
         writer.signed(Int64(round.writer))

@@ -5,6 +5,8 @@ import Model
 package struct JournalHeader: Equatable, Sendable {
     /// The ID of the task, and its name; a data set has only a name.
     package var task = "", name = ""
+    /// The start of the task's command line.
+    package var program = ""
     /// The project that has the destination, or else the destination.
     package var root = "/"
     /// The project, or else the folder, in which the command was typed.
@@ -19,7 +21,7 @@ package struct JournalHeader: Equatable, Sendable {
     package init() {}
 
     fileprivate static var fields: [WritableKeyPath<JournalHeader, String>] {
-        [\.task, \.name, \.root, \.start, \.home, \.top, \.path, \.command]
+        [\.task, \.name, \.program, \.root, \.start, \.home, \.top, \.path, \.command]
     }
 
     /// Where a local file is backed up: in the project if it lies there, and otherwise in the home.
@@ -42,6 +44,11 @@ package struct JournalFile: Sendable {
     var name: String { Files.components(path).last ?? "" }
 
     var status: FileStatus? { Files.status(path).map { FileStatus($0) } }
+
+    /// The time since the download's last change.
+    package var age: Duration? {
+        status.map { .nanoseconds(FileClock.now - $0.modifiedNanoseconds) }
+    }
 
     /// Which download this is; `nil` if the file is gone or damaged.
     package var header: JournalHeader? {

@@ -48,6 +48,15 @@ final class KeptVersions {
         return TreePath(real: slot.file.path)
     }
 
+    /// Gives a backup a second name outside the user's folders, if a hard link can do that.
+    func link(_ backup: LocalFile) -> TreePath? {
+        guard let status = backup.status, let slot = try? slot(for: status, in: ownStore),
+            backup.link(to: slot.file)
+        else { return nil }
+        addedBytes += max(status.sizeBytes, 4_096)
+        return TreePath(real: slot.file.path)
+    }
+
     /// Forgets the open folders, which another client may remove between two batches.
     func close() { openFolders = [:] }
 

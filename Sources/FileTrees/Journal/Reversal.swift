@@ -26,6 +26,7 @@ struct Reversal {
         } else if entry.version != .inPlace, !source.move(to: file) {
             try source.copy(to: file)
         }
+        try? entry.spare.flatMap(LocalFile.init(real:))?.remove()
         if entry.isAltered, let opened = file.folder.file.openFile(FileName(file.name)) {
             defer { withExtendedLifetime(opened) {} }
             fchmod(opened.number, before.mode)
@@ -46,8 +47,24 @@ extension JournalEntry {
         switch version {
         case .nowhere: nil
         case .inPlace: LocalFile(real: path)
-        case .kept(let place): LocalFile(real: place)
+        case .kept(let place):
+            [place, spare].compactMap { $0.flatMap(LocalFile.init(real:)) }.first {
+                $0.status != nil
+            }
         }
+    }
+
+    /// This entry, with the local file as the download's if that was only written again or touched.
+    var withSameContent: JournalEntry {
+        guard let afterChecksum, let after, let file = LocalFile(real: path),
+            let local = file.status,
+            !leaves(local), !local.isSameFile(as: before), local.kind == .file,
+            local.sizeBytes == after.sizeBytes, local.mode == after.mode,
+            (try? file.checksum(sizeBytes: local.sizeBytes)) == afterChecksum
+        else { return self }
+        var entry = self
+        entry.after = local
+        return entry
     }
 
     /// Whether the path can be put back as it was.

@@ -39,7 +39,8 @@ package struct Undo {
         (header, self.origins) = (file.header ?? JournalHeader(), origins)
         let lock = folder.lock(header.root, wait: wait)
         defer { withExtendedLifetime(lock) {} }
-        let (entries, end) = (file.entries, file.status?.modifiedNanoseconds ?? 0)
+        let entries = file.entries.mapValues(\.withSameContent)
+        let end = file.status?.modifiedNanoseconds ?? 0
         plan = entries.values.sorted { $0.path < $1.path }.compactMap { entry in
             Self.outcome(of: entry, among: entries, endedAt: end).map { (entry, $0) }
         }
@@ -120,7 +121,10 @@ package struct Undo {
         if let local = file.status {
             guard entry.leaves(local) else { return false }
             if local.kind == .folder {
-                guard (try? file.remove()) != nil else { return false }
+                // The user's shell must not be left in a folder that is gone.
+                guard "/\(entry.path)" != Files.realPath("."), (try? file.remove()) != nil else {
+                    return false
+                }
             } else if entry.changesContent {
                 removedFolders.insert(
                     try removed.keep(file, at: header.backup(of: entry.path)).folder)

@@ -16,6 +16,7 @@ final class EntryPlacer {
     private var written: Set<UInt64> = []
     private lazy var unchanged = options.marks.unchangedWithFolders
     private var isPostponed = false
+    private var writers = LocalWriters()
 
     /// The most links that are checked for dangling at the end.
     private static let checkedLinkCountMax = 100_000
@@ -193,7 +194,7 @@ final class EntryPlacer {
                 ? try placeBeside(incoming, .setInUse) : ()
         }
         try complete(incoming)
-        guard try rename(new, to: incoming.target, replacing: nil) else {
+        guard try rename(incoming, to: incoming.target, replacing: nil) else {
             return try renameBeside(incoming, .changedLocally)
         }
         updateCache(incoming)
@@ -212,7 +213,7 @@ final class EntryPlacer {
                     == 0,
             let status = file.status
         else {
-            if !new.isUnwritten, try replace(target, being: local, by: new, backsUp: false) {
+            if !new.isUnwritten, try replace(target, being: local, by: incoming, backsUp: false) {
                 updateCache(incoming)
             }
             return
@@ -248,11 +249,15 @@ final class EntryPlacer {
         if isUnsentJournal, !path.holdsRows(sizeBytes: new.sizeBytes) {
             return try placeBeside(incoming, .unsentJournal)
         }
+        // The program would go on writing to a file that no longer has this name.
+        if !facts.isForced, !facts.origin.isThisTask, writers.hold(incoming.target) {
+            return isResult(new.entry) ? try placeBeside(incoming, .openForWriting) : ()
+        }
         let stale = staleCompanions(in: set, of: path)
         try complete(incoming)
         guard
             try replace(
-                incoming.target, being: local, by: new, backsUp: backsUp || isUnsentJournal,
+                incoming.target, being: local, by: incoming, backsUp: backsUp || isUnsentJournal,
                 along: stale)
         else { return try renameBeside(incoming, .changedLocally) }
         if isUnsent, !facts.hasChanged, facts.origin != .ancestor {
@@ -267,13 +272,13 @@ final class EntryPlacer {
 
     /// Renames the download over a local entry; `false` if that entry has changed meanwhile.
     private func replace(
-        _ file: LocalFile, being known: FileStatus, by new: NewEntry, backsUp: Bool,
+        _ file: LocalFile, being known: FileStatus, by incoming: IncomingEntry, backsUp: Bool,
         along companions: [CompanionSet.Companion] = []
     ) throws(FileTreeError) -> Bool {
         // Check the local file before each step: the user may edit it during a slow backup or close.
         guard let local = file.status, options.force || local == known else { return false }
         func place(of name: [UInt8]) -> ReplacedFiles.Place {
-            var place = destination.backup(of: new.entry.path)
+            var place = destination.backup(of: incoming.new.entry.path)
             if name != file.name { place.names = place.names.dropLast() + [name[...]] }
             return place
         }
@@ -296,7 +301,7 @@ final class EntryPlacer {
                     ? .replaced(file.path, keptIn: folder)
                     : .companions(others, of: file.path, keptIn: folder))
         }
-        return try rename(new, to: file, replacing: change)
+        return try rename(incoming, to: file, replacing: change)
     }
 
     /// Saves the entry as a conflict copy, replacing the copy from an earlier merge of this attempt.
@@ -319,7 +324,9 @@ final class EntryPlacer {
             }
         }
         try complete(incoming)
-        if let earlier, try replace(earlier.file, being: earlier.status, by: new, backsUp: false) {
+        if let earlier,
+            try replace(earlier.file, being: earlier.status, by: incoming, backsUp: false)
+        {
             return report(reason, incoming.target, savedAs: earlier.file.name)
         }
         try renameBeside(incoming, reason)
@@ -332,7 +339,9 @@ final class EntryPlacer {
         let new = incoming.new
         for name in beside.candidates(for: incoming.name, in: new.folder) {
             let other = LocalFile(name, in: new.folder)
-            guard other.status == nil, try rename(new, to: other, replacing: nil) else { continue }
+            guard other.status == nil, try rename(incoming, to: other, replacing: nil) else {
+                continue
+            }
             return report(reason, incoming.target, savedAs: name)
         }
         throw BesideNames.exhaustion(beside: incoming.name, in: new.folder)
@@ -348,14 +357,16 @@ final class EntryPlacer {
     }
 
     /// Records the change, and renames the temporary entry; `false` if a new name is taken.
-    private func rename(_ new: NewEntry, to file: LocalFile, replacing change: JournalEntry?)
+    private func rename(
+        _ incoming: IncomingEntry, to file: LocalFile, replacing change: JournalEntry?
+    )
         throws(FileTreeError) -> Bool
     {
-        let (folder, target) = (new.folder.descriptor, FileName(file.name))
+        let (new, folder, target) = (incoming.new, file.folder.descriptor, FileName(file.name))
         journal.record(
             change ?? journal.draft(file, being: nil),
             leaving: new.folder.file.status(of: new.name),
-            round: options.mark(for: new.entry))
+            round: options.mark(for: new.entry), checksum: incoming.checksum)
         let outcome =
             change != nil
             ? renameat(folder, new.name.text, folder, target.text)

@@ -26,6 +26,20 @@ struct IncomingEntry {
     var hasher: BlobHasher?
     /// The conflict to report if a local entry of another kind already has this entry's name.
     let obstacle: MergeConflict.Reason
+    /// The file's content, unless it is larger than `checkedSizeBytesMax`.
+    private(set) var bytes: [UInt8]? = []
+
+    /// The size of the largest file that `undo` knows by its content.
+    private static let checkedSizeBytesMax = 4 << 20
+
+    var checksum: UInt64? { bytes.map { Checksum($0[...]).value } }
+
+    mutating func write(_ piece: ArraySlice<UInt8>) throws(FileTreeError) {
+        try new.write(piece, for: name)
+        hasher?.update(Array(piece))
+        if new.sizeBytes > Self.checkedSizeBytesMax { bytes = nil }
+        bytes?.append(contentsOf: piece)
+    }
 
     /// The local file that has, or will get, the entry's name.
     var target: LocalFile { LocalFile(name, in: new.folder) }

@@ -91,6 +91,8 @@ package struct MergeConflict: Hashable, Sendable {
         case outwardLink
         /// The local file or a companion, such as a journal, is locked or has changed.
         case setInUse
+        /// A program on this machine has the local file open for writing.
+        case openForWriting
         /// The local database journal was not uploaded, and the task's journal has no data.
         case unsentJournal
         /// The local file has content, and the interrupted attempt's version is empty.

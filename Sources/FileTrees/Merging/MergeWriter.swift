@@ -79,8 +79,7 @@ final class MergeWriter {
             }
             if current == nil { options.noteMerged(entry.path) }
         case .content(let bytes, let extent):
-            try current?.new.write(bytes, for: current?.name)
-            current?.hasher?.update(Array(bytes))
+            try current?.write(bytes)
             cache?.add(extent)
         }
     }

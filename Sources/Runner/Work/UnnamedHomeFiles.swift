@@ -16,7 +16,7 @@ struct UnnamedHomeFiles {
     /// The most entries that are kept, since every reader of the marks lists them.
     private static let entryCountMax = 100_000
 
-    /// Searches an ended container's home; `nil` if no file with content can be kept. Blocks.
+    /// Searches an ended container's home, and blocks; `nil` if no file with content can be kept.
     init?(of paths: ContainerPaths, _ files: TaskFiles) {
         let named = paths.work.homePaths
         // A home in `/work` is among the outputs, unless patterns choose those.

@@ -10,12 +10,12 @@ struct UndoTripTests {
     private static let undoing = [
         "takes_a_run_back", "takes_back_deletions_and_sweeps",
         "finishes_what_a_dead_follower_began",
-        "fetches_a_schedule_quietly",
+        "fetches_a_schedule_quietly", "survives_git_and_moves",
     ]
     private static let mistakes = [
         "spares_later_rows_in_a_retry", "keeps_other_runs_files", "keeps_rights",
         "leaves_an_input_deleted",
-        "keeps_run_folders_whole",
+        "keeps_run_folders_whole", "spares_a_file_that_is_being_written",
     ]
 
     @Test(.needs("setfacl"), arguments: [undoing, mistakes])

@@ -14,7 +14,7 @@ struct ModelFile: Equatable {
     var mode: UInt32 = 0o644
 }
 
-/// A task in the model. Its files have their paths in the tree.
+/// A task in the model, whose files have their paths in the tree.
 struct ModelRun {
     var view: TaskView
     /// The number of the user's step that first submitted it.

@@ -36,6 +36,7 @@ struct ConflictLines {
             case .outwardLink: "is a link that leaves this folder"
             case .setInUse:
                 "goes with a journal or an index, and one of them is locked or has changed"
+            case .openForWriting: "a program on this machine has open for writing"
             case .emptyPartial: "the interrupted attempt has left empty"
             case .unsentJournal: "was not sent, so the task read its database without it"
             }

@@ -15,6 +15,10 @@ package struct DownloadUndo {
 
     /// How many paths of each kind are listed; a dry run lists all.
     private static let listedCountMax = 20
+    /// The files of build tools that go by modification times.
+    private static let buildFiles = [
+        "Makefile", "makefile", "CMakeLists.txt", "meson.build", "Snakefile", "Cargo.toml",
+    ]
     /// The shortest part of an ID that also selects a download into another folder.
     private static let longIDLengthMin = 8
 
@@ -27,6 +31,15 @@ package struct DownloadUndo {
             throw ClientFailure("downloads are not recorded inside a task, or without HOME")
         }
         for (file, header) in try downloads(of: word, in: folder) {
+            guard Files.exists(header.root) else {
+                throw ClientFailure(
+                    "the download of \(Self.label(header)) went to \(Shell.quoted(header.root)), which is gone; "
+                        + "move that folder back, or make it again, and repeat this command")
+            }
+            let age = DurationText.rough(max(file.age ?? .zero, .zero))
+            lines.append(
+                "\(isDryRun ? "Would take" : "Took") back the download of \(Self.label(header)), from \(age) ago"
+                    + (header.program.isEmpty ? "" : ": \(header.program)"))
             let records = UploadCacheFolder()
             let origins = header.task.isEmpty ? records?.dataOrigins : records?.origins(for: "")
             var isTold = false
@@ -43,11 +56,12 @@ package struct DownloadUndo {
     )] {
         let all = folder.files().compactMap { file in file.header.map { (file, $0) } }
         let start = user.start
-        let here = all.filter { $1.root == start || $1.start == start }
+        let here = all.filter { $1.root == start || $1.start == start && Files.exists($1.root) }
         guard let word else {
             guard let last = here.first?.1 else {
                 throw ClientFailure(
-                    "there is no download into \(Shell.quoted(start)) to take back; for one into another folder, run this command there"
+                    "there is no download into \(Shell.quoted(start)) to take back; for one into another folder, "
+                        + "run this command there; if you have moved this one, move it back first"
                 )
             }
             return here.filter { $1.command == last.command }
@@ -76,8 +90,6 @@ package struct DownloadUndo {
     }
 
     private mutating func describe(_ undo: Undo, _ header: JournalHeader) {
-        lines.append(
-            "\(isDryRun ? "Would take" : "Took") back the download of \(Self.label(header)):")
         var counts: [String: Int] = [:]
         for (path, outcome) in undo.outcomes {
             guard let (verb, remark) = words(for: outcome) else { continue }
@@ -94,6 +106,12 @@ package struct DownloadUndo {
             lines.append(
                 "  no file has other content than before it; the next 'client undo' takes an earlier download"
             )
+        }
+        if counts["restored"] != nil,
+            Self.buildFiles.contains(where: { Files.exists("\(header.root)/\($0)") })
+        {
+            lines.append(
+                "These have their old times, so a build may not notice them until you touch them")
         }
         for (folders, subject) in [
             (undo.removedFolders, "Its files"),

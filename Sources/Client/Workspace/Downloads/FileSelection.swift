@@ -81,7 +81,7 @@ package struct FileSelection {
         case .path(let text):
             includesGit = FileSelection.namesGit(text)
             subpath = try TreePath(text)
-            takesContent = text.fields(separatedBy: "/").last == "."
+            takesContent = text.fields(separatedBy: "/").last == "." || subpath == .taskHome
             let pattern = subpath
             try follow(manifest, source)
             // Treat `*`, `?` and `[` as a glob only if no file has that literal name.

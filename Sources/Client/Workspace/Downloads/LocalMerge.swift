@@ -71,6 +71,8 @@ final class LocalMerge {
 
     /// How many skipped local-only folders, such as virtual environments, are listed by name.
     private static let untouchedCountMax = 10
+    /// How much of a command line `undo` shows.
+    private static let programLengthMax = 60
     /// How long a download waits for another before it says so.
     private static let quietWait: Duration = .seconds(5)
 
@@ -84,9 +86,12 @@ final class LocalMerge {
         isUploadUnknown =
             task.spec?.files?.inputs != nil && task.spec?.resultFolder != nil
             && !origins.knowsUpload
-        let header = user.header(
+        var header = user.header(
             task: task.id, name: task.name, path: path, to: destination.path, isRenaming: isRenaming
         )
+        let line = Shell.line(task.command).unicodeScalars
+        let start = line.prefix(Self.programLengthMax).prefix { $0 >= " " }
+        header.program = String(start) + (start.count < line.count ? " …" : "")
         journal = ChangeJournal(in: user.journals, header, resumes: resumes)
         journal.note = { [weak self] in self?.add($0, canRepeat: false) }
         origins.noteRun(lineage)

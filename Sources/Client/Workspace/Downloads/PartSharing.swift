@@ -41,6 +41,12 @@ final class PartSharing {
         guard let (_, indices) = part.share else { return }
         options.lineage.group = options.lineage.author
         options.lineage.author += " \(indices)"
+        if part.isInherited, let earlier = task.array?.retryOf {
+            // The other chunks of its array are no ancestors of this one.
+            options.lineage.ancestors = options.lineage.ancestors.map {
+                earlier.contains($0) ? "\($0) \(indices)" : $0
+            }
+        }
         // A merge may overwrite files unchanged since a cutoff time, so cap that time at the
         // download's start. Otherwise, if the task ID's timestamp is in the future, one part could
         // overwrite another's file.
@@ -86,7 +92,7 @@ final class PartSharing {
         let member = isApart ? nil : part.members(in: task)?.prefix(while: \.isNumber)
         let sweep = task.array?.retryOf?.first ?? task.member?.array ?? task.id
         // Claim the local path, which a copy of one subfolder shares with a copy of all results.
-        let place = "\(sweep) \(local.user.real(destination.path))"
+        let top = local.user.real(destination.path)
         let depth = max(LocalPath("\(options.subpath)").names.count - 1, 0)
         var (own, suffixes) = (options, [TreePath: String]())
         own.lineage.ancestors += [sweep] + (member.map { ["\(sweep)_\($0)"] } ?? [])
@@ -96,12 +102,19 @@ final class PartSharing {
             // The member that is downloaded first keeps the name, also in later downloads.
             let usual =
                 member.flatMap {
-                    local.origins.claim("\(place)/\(path)", as: "\($0)") ? nil : ".task-\($0)"
+                    local.origins.claim("\(sweep) \(top)/\(path)", as: "\($0)")
+                        ? nil : ".task-\($0)"
                 } ?? ""
             let isForeign =
                 !destination.force && own.isForeign(folder, suffix: usual, in: destination.path)
-            let unique = ".task-\(sweep.suffix(12))" + (member.map { "-\($0)" } ?? "")
+            // A step or a retry continues the folder of its parent, under whatever name that has here.
+            func fact(_ run: String) -> String { "apart \(run) \(top)/\(path)" }
+            let owner =
+                member == nil
+                ? options.lineage.ancestors.last { local.origins.knows(fact($0)) } : nil
+            let unique = ".task-\((owner ?? sweep).suffix(12))" + (member.map { "-\($0)" } ?? "")
             guard let suffix = isForeign ? unique : usual.nonEmpty else { continue }
+            if isForeign, member == nil, owner == nil { local.origins.claim(fact(sweep)) }
             suffixes[folder] = suffix
             local.noteSeparated(HomeTargets.shown(folder) + suffix, isOfSweep: !usual.isEmpty)
         }

@@ -57,7 +57,7 @@ struct HomeNotices {
         if let names = Self.names(waiting) {
             let them = waiting.count == 1 ? "it" : "them"
             lines.append(
-                "did not copy \(names), which you did not name on this machine; to get \(them), run: "
+                "did not copy \(names), which no command here has named; to get \(them), run: "
                     + "\(Self.command(for: task)); next time, name \(them) with --home-path")
         }
         if let names = Self.names(refused) {

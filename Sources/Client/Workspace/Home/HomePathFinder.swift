@@ -84,7 +84,7 @@ struct HomePathFinder {
         return HomePath(name: name, real: real, link: HomePath.Link(target: target))
     }
 
-    /// The link by which `typed` enters the project. Any link will do, since the task has the project.
+    /// The link by which `typed` enters the project; any link will do, since the task has the project.
     private func linkIntoProject(on typed: String) -> HomePath? {
         for path in LocalPath(typed).ancestry.reversed() {
             guard var own = link(at: path), case let end = HomeLinks.end(of: path),

@@ -22,7 +22,7 @@ struct HomeTargets: Sendable {
         var waiting: [TreePath] = []
         /// The entries that even such a copy leaves out.
         var refused: [TreePath] = []
-        /// The local paths of the first links in the recorded paths.
+        /// The local paths of the first links that are copied.
         var links: [String] = []
         /// The links, anywhere in the tree, that lead into the node's `~/.cache`.
         var cacheLinks: [(path: String, target: String)] = []
@@ -117,6 +117,8 @@ struct HomeTargets: Sendable {
                 return false
             }
             found.paths.append(HomePath(name: name, real: real))
+        } else if entry.kind == .link, found.links.count < Self.linkCountMax {
+            found.links.append(local.path)
         }
         return true
     }

@@ -235,7 +235,7 @@ package struct Steps {
         return parts
     }
 
-    /// The paths to take from a fetched step; `nil` to take all. Names the files that then differ.
+    /// The paths to take from a fetched step, or `nil` for all; names the files that then differ.
     private mutating func missedPaths(among files: [TreePath: StepFile], of step: DependencyView)
         -> [TreePath]?
     {

@@ -9,6 +9,8 @@ struct RetryChunks: Sendable {
     private(set) var chunks: [ChunkView] = []
     /// Whether an earlier array in the chain of retries is no longer stored.
     private(set) var isIncomplete = false
+    /// How many of the first chunks are from earlier arrays.
+    private(set) var inheritedCount = 0
 
     /// Reads the chunks of the array `retry` and, from the arrays that it retries, each chunk with
     /// a completed member.
@@ -28,6 +30,7 @@ struct RetryChunks: Sendable {
             }
             add(found)
         }
+        inheritedCount = chunks.count
         var own: [ChunkView] = []
         try await retry.forEachEndedChunk(connection) { own += $0 }
         add(own)

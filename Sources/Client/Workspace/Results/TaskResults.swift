@@ -73,6 +73,7 @@ struct TaskResults {
             var parts = chunks.map { ResultPart($0, of: task.id) }
             for (index, part) in parts.enumerated() {
                 parts[index].replacedBy = part.resultDigest.flatMap { replacements[$0] } ?? []
+                parts[index].isInherited = index < retry?.inheritedCount ?? 0
             }
             try await handle(parts.filter { $0.unstored == nil } + unnamed(in: parts))
             for part in parts where part.unstored != nil {
