@@ -67,6 +67,15 @@ import Testing
         #expect(try trip.kept == "db-wal=old db=old")
     }
 
+    @Test(arguments: ["db-wal", "db.bai"])
+    func `an old companion does not return beside a newer main file`(name: String) throws {
+        try trip.local("echo old | tee db \(name)")
+        try trip.run("echo new > \(name)")
+        trip.scratch.settle()
+        try trip.local("echo mine > db; rm \(name)")
+        #expect(try trip.undo() == ["changed \(name)"] && trip.files == "db=mine")
+    }
+
     @Test func `undo follows no link that has appeared since`() throws {
         try trip.local("mkdir d; echo old > d/f")
         try trip.run("echo new > d/f")

@@ -264,7 +264,10 @@ class StandingWorker:
                 self._session.read_unsent(wanted)
         self._deliver(wanted)
         for remark in outputs.get("remarks", ()):
-            if remark["cause"] != "no_result":
+            if remark["cause"] == "home_waiting":
+                command = f"client cp '{self.task_id}:~'"
+                show(f"magpie: {remark['message']}; to get them, run: {command}\n")
+            elif remark["cause"] != "no_result":
                 self._cluster.say_once(f"magpie: {remark['message']}", remark["cause"])
 
     def _await_end(self) -> None:

@@ -22,6 +22,9 @@ package final class ChangeJournal {
     /// The folder of the latest change, and its real path.
     private var latest: (folder: Descriptor, path: TreePath)?
 
+    /// The folder in which the Python package gets its results, which are no files of the user's.
+    private static let callsFolder = ArraySlice(".magpie-calls".utf8)
+
     /// Begins a download's journal; without a `folder`, nothing is kept for `undo`.
     ///
     /// With `resumes`, it continues the journal of a client that died while it followed the same files.
@@ -147,6 +150,7 @@ package final class ChangeJournal {
         _ draft: JournalEntry, leaving after: FileStatus?, round: JournalEntry.Round?,
         checksum: UInt64? = nil
     ) {
+        guard round != nil || !draft.path.names.contains(Self.callsFolder) else { return }
         var entry = draft
         (entry.after, entry.afterChecksum, entry.round) = (after, checksum, round)
         if entry.version == .inPlace, entry.before?.kind != .folder { entry.isAltered = true }

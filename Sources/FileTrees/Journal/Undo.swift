@@ -60,14 +60,18 @@ package struct Undo {
             if local.isSameFile(as: entry.before), !local.isSameFile(as: entry.after) { return nil }
             guard entry.leaves(local) else { return entry.changesContent ? .changed : nil }
         } else if entry.before == nil || !entry.changesContent {
-            return nil
+            // A program here may have moved a journal's rows into a database that stays.
+            let isReplayed =
+                entry.path.holdsRows(sizeBytes: entry.after?.sizeBytes ?? 0)
+                && entry.path.database.map { entries[$0] == nil && $0.exists(in: "") } == true
+            return isReplayed ? .changed : nil
         }
         guard entry.changesContent else { return .retimed }
         // A database and its journals return together, or not at all.
-        let main = entry.path.database ?? entry.path
-        let set = ([main] + main.journals).compactMap { entries[$0] }
-        if let file, let local = CompanionSet(around: main.name, in: file.folder.file),
-            local.companions.contains(where: \.isJournal) || set.count > 1,
+        let main = entry.path.mainFile ?? entry.path
+        let set = Set([main, entry.path] + main.journals).compactMap { entries[$0] }
+        if let file, let local = CompanionSet(around: entry.path.name, in: file.folder.file),
+            local.companions.contains(where: \.isJournal) || set.count > 1 || main != entry.path,
             local.isInUse(isUnchanged: { status in
                 set.contains { $0.leaves(status) } || status.changedNanoseconds < end
             })

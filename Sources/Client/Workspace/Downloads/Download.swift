@@ -245,6 +245,9 @@ package final class Download: @unchecked Sendable {
             guard try destination.rounds?.begin(part, reader) != false else { return false }
             if destination.home != nil, !part.isRound {
                 local.home.add(marks, isHomeCopied: destination.home?.wholeHome != nil)
+                if task.array == nil, part.attempt != task.attempt {
+                    local.home.attempt = part.attempt
+                }
             }
             let isWhole = try part.files.map { try write(part, $0, marks) } ?? false
             destination.rounds?.end(part)

@@ -48,6 +48,13 @@ package struct DownloadUndo {
                 isTold = true
             }
             describe(undo, header)
+            if !isDryRun, !undo.outcomes.isEmpty, !header.task.isEmpty, !isIncomplete,
+                folder.files(of: header.task).contains(where: { $0.header?.root == header.root })
+            {
+                lines.append(
+                    "An earlier download of this task remains; to take it back too, run: client undo \(header.task)"
+                )
+            }
         }
     }
 
@@ -61,7 +68,7 @@ package struct DownloadUndo {
             guard let last = here.first?.1 else {
                 throw ClientFailure(
                     "there is no download into \(Shell.quoted(start)) to take back; for one into another folder, "
-                        + "run this command there; if you have moved this one, move it back first"
+                        + "run this command where you fetched it; if you have moved this one, move it back first"
                 )
             }
             return here.filter { $1.command == last.command }
@@ -104,7 +111,7 @@ package struct DownloadUndo {
         }
         if counts.isEmpty {
             lines.append(
-                "  no file has other content than before it; the next 'client undo' takes an earlier download"
+                "  it has changed no content, and at most modes and times; the next 'client undo' takes an earlier download"
             )
         }
         if counts["restored"] != nil,

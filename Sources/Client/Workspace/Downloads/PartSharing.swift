@@ -95,6 +95,10 @@ final class PartSharing {
         let top = local.user.real(destination.path)
         let depth = max(LocalPath("\(options.subpath)").names.count - 1, 0)
         var (own, suffixes) = (options, [TreePath: String]())
+        // A retry without checkpoints begins anew, as a second run would.
+        if task.array == nil, task.checkpointFolders.isEmpty {
+            own.lineage.ancestors = task.spec?.wholeParents ?? []
+        }
         own.lineage.ancestors += [sweep] + (member.map { ["\(sweep)_\($0)"] } ?? [])
         for folder in found
         where folder != options.subpath || !options.takesContent && !destination.namesCopy {
@@ -111,7 +115,7 @@ final class PartSharing {
             func fact(_ run: String) -> String { "apart \(run) \(top)/\(path)" }
             let owner =
                 member == nil
-                ? options.lineage.ancestors.last { local.origins.knows(fact($0)) } : nil
+                ? own.lineage.ancestors.last { local.origins.knows(fact($0)) } : nil
             let unique = ".task-\((owner ?? sweep).suffix(12))" + (member.map { "-\($0)" } ?? "")
             guard let suffix = isForeign ? unique : usual.nonEmpty else { continue }
             if isForeign, member == nil, owner == nil { local.origins.claim(fact(sweep)) }

@@ -51,7 +51,9 @@ package struct TaskCopy {
                 )
             }
             top = here.lies(in: sent) ? LocalPath(sent).way(from: here) : sent
-            if top == sent { Output.notice("copying to \(sent), from where the task was sent") }
+            if top == sent, (try? TreePath(path)) != .taskHome {
+                Output.notice("copying to \(sent), from where the task was sent")
+            }
         }
         let whole = try TreePath(path)
         if whole == .taskHome, let home = UserHome(LocalUser.current.variables) {

@@ -14,8 +14,13 @@ struct HomeNotices {
     /// The results that are links into the node's cache, by their targets.
     private var cacheLinks: [String: String] = [:]
 
+    /// The earlier attempt whose files are copied.
+    var attempt: Int?
+
     /// The command that copies the files of a task's home to their places.
-    static func command(for task: String) -> String { "client cp '\(task):~'" }
+    static func command(for task: String, attempt: Int? = nil) -> String {
+        "client cp \(attempt.map { "--attempt \($0) " } ?? "")'\(task):~'"
+    }
 
     /// Notes what the task deleted in its home, and what it wrote there besides its outputs.
     mutating func add(_ marks: OutputMarks, isHomeCopied: Bool) {
@@ -44,6 +49,7 @@ struct HomeNotices {
     /// The lines for all that was noted since the last call.
     mutating func take(for task: String) -> [String] {
         defer { self = HomeNotices() }
+        let command = Self.command(for: task, attempt: attempt)
         var lines: [String] = []
         if let names = Self.names(deleted) {
             lines.append(
@@ -58,12 +64,12 @@ struct HomeNotices {
             let them = waiting.count == 1 ? "it" : "them"
             lines.append(
                 "did not copy \(names), which no command here has named; to get \(them), run: "
-                    + "\(Self.command(for: task)); next time, name \(them) with --home-path")
+                    + "\(command); next time, name \(them) with --home-path")
         }
         if let names = Self.names(refused) {
             lines.append(
                 "did not copy \(names), since a link or a dot folder lies on the way; to get the "
-                    + "task's home, run: \(Self.command(for: task)) FOLDER")
+                    + "task's home, run: \(command) FOLDER")
         }
         if let links = cacheLinks.map({ "\($1) -> \($0)" }).sorted().nonEmpty {
             lines.append(
