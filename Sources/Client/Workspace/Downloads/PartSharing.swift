@@ -109,18 +109,26 @@ final class PartSharing {
                     local.origins.claim("\(sweep) \(top)/\(path)", as: "\($0)")
                         ? nil : ".task-\($0)"
                 } ?? ""
-            let isForeign =
-                !destination.force && own.isForeign(folder, suffix: usual, in: destination.path)
+            func fact(_ run: String) -> String {
+                RunFolders.renamingFact(of: run, isSweep: member != nil, at: "\(top)/\(path)")
+            }
             // A step or a retry continues the folder of its parent, under whatever name that has here.
-            func fact(_ run: String) -> String { "apart \(run) \(top)/\(path)" }
+            let parents = own.lineage.ancestors + (task.spec?.parents(supplying: folder) ?? [])
             let owner =
-                member == nil
-                ? own.lineage.ancestors.last { local.origins.knows(fact($0)) } : nil
+                member == nil ? parents.last { $0 != sweep && local.origins.knows(fact($0)) } : nil
+            let isForeign =
+                !destination.force
+                && (owner != nil || own.isForeign(folder, suffix: usual, in: destination.path))
             let unique = ".task-\((owner ?? sweep).suffix(12))" + (member.map { "-\($0)" } ?? "")
             guard let suffix = isForeign ? unique : usual.nonEmpty else { continue }
-            if isForeign, member == nil, owner == nil { local.origins.claim(fact(sweep)) }
+            if owner == nil { local.origins.claim(fact(sweep)) }
             suffixes[folder] = suffix
-            local.noteSeparated(HomeTargets.shown(folder) + suffix, isOfSweep: !usual.isEmpty)
+            let isRelative = options.takesContent && !destination.isHomePath
+            let shown =
+                isRelative
+                ? Files.components(path).dropFirst(options.subpath.isRoot ? 0 : 1).joined(
+                    separator: "/") : HomeTargets.shown(folder)
+            local.noteSeparated(shown + suffix, isOfSweep: !usual.isEmpty)
         }
         guard !suffixes.isEmpty else { return }
         if part.share == nil, let member { options.conflictSuffix += "-\(member)" }

@@ -8,6 +8,11 @@ import Model
 struct RunFolders {
     private lazy var patterns = KnownTools.runFolders.map { try? Regex("(^|/)(\($0.pattern))$") }
 
+    /// The `FileOrigins` entry which says that a run's folder, or a member's, has not got the local `path`.
+    static func renamingFact(of run: String, isSweep: Bool, at path: String) -> String {
+        "renamed \(run) \(isSweep) \(path)"
+    }
+
     /// The per-run folders at or below `subpath`.
     mutating func find(
         in manifest: TreeManifest, _ source: some BlobSource, below subpath: TreePath

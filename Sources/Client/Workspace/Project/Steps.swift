@@ -241,11 +241,14 @@ package struct Steps {
     {
         let all = standings(of: files, from: step.task)
         // A journal or an index must not come back beside another version of its main file.
-        let own = all.filter { path, standing in
+        var own = all.filter { path, standing in
             guard standing == .missing, let main = path.mainFile else { return true }
             return all[main] == .missing || !path.isJournal && all[main] ?? .same == .same
         }
         var taken = Set(plan.unsentTops(of: Array(own.keys)))
+        let renamed = renamedFolders(
+            above: own.filter { $1 != .same && !$0.lies(inAnyOf: taken) }.map(\.key), of: step.task)
+        own = own.filter { !$0.key.lies(inAnyOf: renamed) }
         taken.formUnion(own.filter { $1 == .missing && !$0.lies(inAnyOf: taken) }.keys)
         if taken.count > Self.missedPathsMax {
             // Taking everything would hide the user's edits, so rather name what is missing.
@@ -267,6 +270,24 @@ package struct Steps {
                     + "use that one, add --upload-from \(Shell.quoted(source))")
         }
         return taken.sorted()
+    }
+
+    /// Finds and names the run folders above `paths` whose download has got another name.
+    private mutating func renamedFolders(above paths: [TreePath], of step: String) -> Set<TreePath>
+    {
+        let array = (known[step] ?? nil)?.array
+        let run = array?.retryOf?.first ?? step
+        let folders = Set(paths.flatMap { $0.parent.withFolders }).filter {
+            origins.knows(
+                RunFolders.renamingFact(of: run, isSweep: array != nil, at: "\(project.top)/\($0)"))
+        }
+        let suffix = array == nil ? ".task-\(run.suffix(12))" : ".task-*"
+        if let names = folders.sorted().map({ "\($0) as \($0)\(suffix)" }).nonEmpty {
+            notices.append(
+                "the task will see the run folders of \(name(of: step)) as you do: \(names.abridged)"
+            )
+        }
+        return folders
     }
 
     /// The files that an ancestor task has written so far; `nil` if they cannot be listed.
@@ -303,9 +324,11 @@ package struct Steps {
         let edited = standings(of: files.written, from: upload.task).filter { $1 == .edited }
         guard let names = Self.names(edited.map(\.key)) else { return }
         let cure =
-            plan.unsentTops(of: edited.map(\.key)).isEmpty || !isMerged(upload.task)
+            !isMerged(upload.task)
             ? "run 'client cp \(upload.task):', and then name that step with --after"
-            : "send it with --upload or --home-path"
+            : plan.unsentTops(of: edited.map(\.key)).isEmpty
+                ? "fetch all earlier steps, and leave out --upload-from"
+                : "send it with --upload or --home-path"
         notices.append(
             "the task will see the version from \(name(of: upload.task)), and not your later edit, of \(names); to "
                 + "use yours, \(cure)")
@@ -339,14 +362,26 @@ package struct Steps {
 extension TreePath {
     /// Whether this path, or a folder above it, is among `paths`.
     fileprivate func lies(inAnyOf paths: Set<TreePath>) -> Bool {
-        !paths.isEmpty
-            && sequence(first: self) { $0.isRoot ? nil : $0.parent }.contains(where: paths.contains)
+        !paths.isEmpty && withFolders.contains(where: paths.contains)
+    }
+
+    /// This path, and the folders above it.
+    fileprivate var withFolders: some Sequence<TreePath> {
+        sequence(first: self) { $0.isRoot ? nil : $0.parent }
     }
 }
 
 extension SpecView {
     /// Whether a project's task started with files from parent tasks, besides its own upload.
     var hasSteps: Bool { atHome == true && dependencies?.contains { $0.upload != nil } == true }
+
+    /// The IDs of the parents that passed a folder on to this task, or a part of it.
+    func parents(supplying folder: TreePath) -> [String] {
+        (dependencies ?? []).filter {
+            guard let top = $0.upload.flatMap({ try? TreePath($0) }) else { return false }
+            return top.contains(folder) || folder.contains(top)
+        }.map(\.task)
+    }
 
     /// The IDs of the parents that passed all their files on to this project task.
     var wholeParents: [String] {
