@@ -95,7 +95,7 @@ final class PartSharing {
         let top = local.user.real(destination.path)
         let depth = max(LocalPath("\(options.subpath)").names.count - 1, 0)
         var (own, suffixes) = (options, [TreePath: String]())
-        // A retry without checkpoints begins anew, as a second run would.
+        // A retry without checkpoints starts over, as a second run would.
         if task.array == nil, task.checkpointFolders.isEmpty {
             own.lineage.ancestors = task.spec?.wholeParents ?? []
         }
