@@ -216,7 +216,10 @@ package final class ChangeJournal {
             guard (try? reversal.file.remove()) != nil else { return release(entry) }
         } else if keeps || !origins.wasDownloaded(local), entry.changesContent {
             let folder = try backups.keep(reversal.file, at: header.backup(of: entry.path)).folder
-            note(.withdrawn(reversal.file.path, keptIn: folder))
+            let path = reversal.file.path
+            note(
+                entry.before == nil
+                    ? .withdrawn(path, keptIn: folder) : .replaced(path, keptIn: folder))
         }
         try reversal.run(origins)
         if case .kept(let path) = entry.version { versions?.forget(path) }
