@@ -247,7 +247,8 @@ package struct Steps {
         }
         var taken = Set(plan.unsentTops(of: Array(own.keys)))
         let renamed = renamedFolders(
-            above: own.filter { $1 != .same && !$0.lies(inAnyOf: taken) }.map(\.key), of: step.task)
+            above: own.filter { $1 != .same }.map(\.key), outside: taken, of: step.task)
+        taken = taken.filter { !$0.lies(inAnyOf: renamed) }
         own = own.filter { !$0.key.lies(inAnyOf: renamed) }
         taken.formUnion(own.filter { $1 == .missing && !$0.lies(inAnyOf: taken) }.keys)
         if taken.count > Self.missedPathsMax {
@@ -273,13 +274,16 @@ package struct Steps {
     }
 
     /// Finds and names the run folders above `paths` whose download has got another name.
-    private mutating func renamedFolders(above paths: [TreePath], of step: String) -> Set<TreePath>
-    {
+    private mutating func renamedFolders(
+        above paths: [TreePath], outside unsent: Set<TreePath>, of step: String
+    ) -> Set<TreePath> {
         let array = (known[step] ?? nil)?.array
         let run = array?.retryOf?.first ?? step
         let folders = Set(paths.flatMap { $0.parent.withFolders }).filter {
-            origins.knows(
-                RunFolders.renamingFact(of: run, isSweep: array != nil, at: "\(project.top)/\($0)"))
+            !$0.lies(inAnyOf: unsent)
+                && origins.knows(
+                    RunFolders.renamingFact(
+                        of: run, isSweep: array != nil, at: "\(project.top)/\($0)"))
         }
         let suffix = array == nil ? ".task-\(run.suffix(12))" : ".task-*"
         if let names = folders.sorted().map({ "\($0) as \($0)\(suffix)" }).nonEmpty {
