@@ -388,6 +388,7 @@ final class EntryPlacer {
         written.insert(status.fingerprint)
         var lineage = isResult(entry) ? options.lineage : Lineage(author: FileOrigins.uploadAuthor)
         if isCarried(entry) { lineage.author = lineage.task }
+        if !isResult(entry) { lineage.group = options.lineage.task }
         options.origins.recordDownload(status, by: lineage)
     }
 }

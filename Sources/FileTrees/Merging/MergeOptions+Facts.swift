@@ -10,6 +10,7 @@ extension MergeOptions {
             || lineage.submittedNanoseconds != nil && origins.wasSent(local)
             || original.map(lineage.isOld) == true
             || origins.wasDownloaded(local, by: FileOrigins.uploadAuthor)
+                && (!protectsAll || origins.wasDownloaded(local, from: [lineage.task]))
         var origin = origin(of: local, round: entry?.round)
         let isForced = local.isUnchanged(since: forcedUntilNanoseconds)
         if origin == .sibling, isUnchanged || isForced,
@@ -55,6 +56,7 @@ extension MergeOptions {
         if origins.wasDownloaded(local, by: lineage.author) || mark?.writer == writer {
             return origins.attempt(of: local) == lineage.attempt ? .thisAttempt : .otherAttempt
         }
+        if origins.wasDownloaded(local, by: FileOrigins.uploadAuthor) { return .download }
         if let group = lineage.group, origins.wasDownloaded(local, from: [group]) {
             // The task as a whole is the author of what its parts have passed on, or not yet finished.
             return origins.wasDownloaded(local, by: group) ? .thisAttempt : .sibling

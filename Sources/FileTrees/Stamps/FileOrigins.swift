@@ -13,7 +13,7 @@ package final class FileOrigins {
     /// The placeholder recorded instead of a task as the author of a downloaded file that is an
     /// unchanged input.
     ///
-    /// Any task's result may replace such a file.
+    /// Any task's result may replace such a file; in the home or under `--apart`, only that task's.
     static let uploadAuthor = "unchanged upload"
 
     /// How often a sent file may be replaced and put back, and still count as sent.
