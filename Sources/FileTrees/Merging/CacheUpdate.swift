@@ -41,9 +41,9 @@ final class CacheUpdate {
         recorded = stamp
     }
 
-    func commit() {
+    func commit(after touches: [ChangeOrder.Touch]) {
         if let recorded { writer.append(recorded) }
         while let stamp = reader.next() { writer.append(stamp) }
-        try? writer.commit()
+        try? writer.commit(after: touches)
     }
 }

@@ -5,6 +5,7 @@ import Glibc
 final class EntryPlacer {
     var destination: MergeDestination
     var result = MergeResult()
+    let order: ChangeOrder
     private(set) var beside: BesideNames
     /// The links that were written, for a check of their targets at the end.
     private(set) var links: [(path: String, target: [UInt8])] = []
@@ -24,6 +25,7 @@ final class EntryPlacer {
     init(destination: String, options: MergeOptions, cache: CacheUpdate?) {
         (self.options, self.cache) = (options, cache)
         self.destination = MergeDestination(destination, options: options)
+        order = ChangeOrder(coversFolders: options.lineage.group == nil)
         beside = BesideNames(suffix: options.conflictSuffix)
     }
 
@@ -225,6 +227,7 @@ final class EntryPlacer {
         if status == local, options.lineage.group != nil {
             journal.confirmed.insert(local.fingerprint)
         }
+        if status != local { order.note(new.entry, named: target.name, in: target.folder) }
         noteWritten(status, as: new.entry)
         cache?.replace(with: status)
     }
@@ -376,6 +379,7 @@ final class EntryPlacer {
             throw .system("write", file.path)
         }
         new.keep()
+        order.note(new.entry, named: file.name, in: file.folder)
         result.writtenCount += 1
         if let status = file.status { noteWritten(status, as: new.entry) }
         if new.entry.kind == .link, links.count < Self.checkedLinkCountMax {

@@ -87,7 +87,11 @@ final class MergeWriter {
     func finish() throws(FileTreeError) -> MergeResult {
         try placeCurrent()
         try openFolders().closeAll()
-        cache?.commit()
+        let touches = placer.order.restore()
+        for touch in touches where touch.after.kind != .folder {
+            options.origins.recordReturn(of: touch.before, as: touch.after)
+        }
+        cache?.commit(after: touches)
         for link in placer.links where access(link.path, F_OK) != 0 {
             options.note(.dangling(link.path, target: String(decoding: link.target, as: UTF8.self)))
         }
@@ -123,6 +127,7 @@ final class MergeWriter {
             var created = try parent.create(entry, named: name, mode: mode)
             created?.closing = .settle(entry)
             if created != nil {
+                placer.order.note(entry, named: name, in: parent)
                 options.journal.noteCreated(
                     LocalFile(name, in: parent), round: options.mark(for: entry))
             }

@@ -156,7 +156,7 @@ package final class FileOrigins {
         }
     }
 
-    /// Gives a file that was put back the records that it had before.
+    /// Gives a file that was put back, or touched, the records that it had before.
     func recordReturn(of former: FileStatus, as status: FileStatus) {
         guard former != status else { return }
         ledger.add(.formerSelf, former.fingerprint, for: status)

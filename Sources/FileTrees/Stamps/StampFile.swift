@@ -62,6 +62,9 @@ final class StampWriter {
     private var frame = StampFrame()
     private var failure: FileTreeError?
     private let keepsDraft: Bool
+    /// Where each written frame starts, the size of its content, and the path of its last stamp.
+    private var written: [(offset: Int, sizeBytes: Int, last: TreePath)] = []
+    private var last = TreePath.root
 
     convenience init(path: String) { self.init(path: path, draft: nil) }
 
@@ -84,11 +87,19 @@ final class StampWriter {
 
     func append(_ stamp: Stamp) {
         frame.append(stamp)
+        last = stamp.path
         if frame.isFull { flush() }
     }
 
-    func commit() throws(FileTreeError) {
+    /// Completes the file; stamps that were appended before a touch get the status after it.
+    func commit(after touches: [ChangeOrder.Touch] = []) throws(FileTreeError) {
         flush()
+        var due = touches.sorted { $0.path < $1.path }[...]
+        for (offset, sizeBytes, last) in written where !due.isEmpty {
+            let own = due.prefix { $0.path <= last }
+            due.removeFirst(own.count)
+            if !own.isEmpty { apply(own, toFrameAt: offset, sizeBytes: sizeBytes) }
+        }
         if let failure { throw failure }
         guard file?.close() == true, rename(temporary.text, path) == 0 else {
             throw .system("write", path)
@@ -99,6 +110,32 @@ final class StampWriter {
     private func flush() {
         defer { frame = StampFrame() }
         guard failure == nil, !frame.content.isEmpty else { return }
+        let end = written.last.map { $0.offset + StampFile.frameHeaderSizeBytes + $0.sizeBytes }
+        written.append((end ?? StampFile.header.count, frame.content.count, last))
+        write(frame)
+    }
+
+    /// Rewrites a frame in place; all ctimes of this century have the same encoded size.
+    private func apply(
+        _ touches: ArraySlice<ChangeOrder.Touch>, toFrameAt offset: Int, sizeBytes: Int
+    ) {
+        guard let file, lseek(file.number, offset + StampFile.frameHeaderSizeBytes, SEEK_SET) > 0,
+            let stamps = try? StampFrame.stamps(in: file.read(count: sizeBytes) ?? [])
+        else { return }
+        let byPath = Dictionary(grouping: touches, by: \.path)
+        var frame = StampFrame()
+        for var stamp in stamps {
+            for touch in byPath[stamp.path] ?? [] where touch.before == stamp.status {
+                stamp.status = touch.after
+            }
+            frame.append(stamp)
+        }
+        if frame.content.count == sizeBytes, lseek(file.number, offset, SEEK_SET) == offset {
+            write(frame)
+        }
+    }
+
+    private func write(_ frame: StampFrame) {
         var writer = ByteWriter()
         writer.fixed64(UInt64(frame.content.count))
         BlobDigest(hashing: frame.content).encode(into: &writer)

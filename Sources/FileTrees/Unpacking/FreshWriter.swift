@@ -6,6 +6,7 @@ final class FreshWriter {
     private let folders: FolderStack
     private let owner: FileOwner?
     private let baseline: StampWriter?
+    private let order = ChangeOrder()
     private var whiteouts: ArraySlice<TreePath>
     private var current: NewEntry?
     private var latestChangeNanoseconds: Int64 = 0
@@ -28,11 +29,13 @@ final class FreshWriter {
         try completeCurrent()
         try writeWhiteouts(before: nil)
         try folders.closeAll()
+        let touches = order.restore()
         guard let baseline else { return }
-        try baseline.commit()
+        try baseline.commit(after: touches)
         // Wait one clock tick, so that any later edit gets a different ctime from the one in the
         // stamps.
-        FileClock.waitUntilPassed(latestChangeNanoseconds)
+        FileClock.waitUntilPassed(
+            max(latestChangeNanoseconds, touches.last?.after.changedNanoseconds ?? 0))
     }
 
     private func begin(_ entry: TreeEntry) throws(FileTreeError) {
@@ -40,6 +43,7 @@ final class FreshWriter {
         try writeWhiteouts(before: entry.path)
         let parent = try folders.parent(of: entry.path)
         let name = entry.path.name
+        order.note(entry, named: name, in: parent)
         guard entry.kind == .folder else {
             current = try NewEntry(entry, in: parent, named: FileName(name))
             return

@@ -8,6 +8,7 @@ final class LayerWriter {
     private let folders: FolderStack
     private let owner: FileOwner?
     private let suffix: String?
+    private let order: ChangeOrder
     private let clashed: (TreePath) -> Void
     private var current: (new: NewEntry, isNameTaken: Bool)?
     /// The folder whose whole subtree is being skipped.
@@ -24,14 +25,17 @@ final class LayerWriter {
     ///   - folder: The destination.
     ///   - owner: Who owns the entries.
     ///   - suffix: What is added to a name that is taken; without one, the entry is left out.
+    ///   - order: Notes the entries of all trees.
     ///   - clashed: Called with the new path of a renamed entry, or the path of one left out.
     /// - Throws: `FileTreeError` if the folder cannot be opened.
     init(
-        folder: String, owner: FileOwner?, suffix: String?, clashed: @escaping (TreePath) -> Void
+        folder: String, owner: FileOwner?, suffix: String?, order: ChangeOrder,
+        clashed: @escaping (TreePath) -> Void
     ) throws(FileTreeError) {
         folders = FolderStack(try .destination(folder))
         self.owner = owner
         self.suffix = suffix
+        self.order = order
         self.clashed = clashed
     }
 
@@ -74,6 +78,7 @@ final class LayerWriter {
             guard let folder = try parent.create(entry, named: other, owner: owner) else {
                 continue
             }
+            order.note(entry, named: other, in: parent)
             if other != name { clashed(entry.path.parent.appending(other[...])) }
             return folders.push(folder)
         }
@@ -84,6 +89,7 @@ final class LayerWriter {
         guard let (new, isNameTaken) = current.take() else { return }
         guard isNameTaken else {
             try new.complete(owner: owner)
+            order.note(new.entry, named: new.entry.path.name, in: new.folder)
             return new.keep()
         }
         let (path, parent) = (new.entry.path, new.folder)

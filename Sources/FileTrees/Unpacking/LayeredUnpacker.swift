@@ -14,6 +14,7 @@ package final class LayeredUnpacker {
 
     private let folder: String
     private let options: UnpackOptions
+    private let order = ChangeOrder()
 
     /// Prepares to unpack into an existing folder.
     package init(into folder: String, options: UnpackOptions = UnpackOptions()) {
@@ -58,7 +59,9 @@ package final class LayeredUnpacker {
         try admit(size)
         for journal in path.journals where size.entryCount == 1 { part.add(journal) }
         var reader = TreeReader(manifest, source: source)
-        let writer = try LayerWriter(folder: folder, owner: options.owner, suffix: suffix) {
+        let writer = try LayerWriter(
+            folder: folder, owner: options.owner, suffix: suffix, order: order
+        ) {
             [self] clash in
             if suffix == nil { displaced.add(clash) } else { renamed.add(clash) }
         }
@@ -87,8 +90,12 @@ package final class LayeredUnpacker {
     /// Whether any tree has put an entry at a path.
     package func has(_ path: TreePath) -> Bool { path.exists(in: folder) }
 
-    /// Writes the stamps by which later changes are detected, if `baselinePath` is set.
+    /// Makes the newest entries the newest by ctime too.
+    package func orderTimes() { order.restore() }
+
+    /// Orders the ctimes, and writes the stamps that reveal later changes, if `baselinePath` is set.
     package func finish() throws {
+        orderTimes()
         guard let baseline = options.baselinePath.map(StampWriter.init) else { return }
         var walkOptions = PackOptions()
         walkOptions.isCanceled = options.isCanceled
@@ -114,7 +121,9 @@ package final class LayeredUnpacker {
         }
         guard !wanted.isEmpty else { return }
         var reader = TreeReader(manifest, source: source)
-        let writer = try LayerWriter(folder: folder, owner: options.owner, suffix: nil) { _ in }
+        let writer = try LayerWriter(
+            folder: folder, owner: options.owner, suffix: nil, order: order
+        ) { _ in }
         try reader.read { entry in
             wanted.contains(entry.path)
         } body: { piece in

@@ -36,6 +36,7 @@ struct CheckpointUnpacker {
         var marks = CheckpointMarks()
         try work.edit { top in
             let unpacker = LayeredUnpacker(into: top, options: options)
+            defer { unpacker.orderTimes() }
             guard scope.coversWork else {
                 for path in scope.wholePaths {
                     try clear(path, in: top, &replaced)
