@@ -44,7 +44,7 @@ import Testing
         // PyTorch Lightning writes separate rows for training and validation; pandas writes NaN as
         // an empty field.
         ("epoch,train,val\n0,9,\n0,,8\n1,7,\n1,,6\n", "epoch=1 train=7 val=6"),
-        ("epoch,loss\n0,9\n1,\n", "epoch=1"),
+        ("epoch,loss\n0,9\n1,\n", "epoch=1 loss=nan"),
         ("a,b,c\n1,2,3\n4,5", "has 2 cells in its last row, under 3 headings"),
         ("epoch,test,val\n0,,9\n1,,8\n2,7,\n", "epoch=2 test=7 val=8"),
         ("metric,value\nloss,0.25\nacc,0.9\n", "loss=0.25 acc=0.9"),
@@ -58,6 +58,29 @@ import Testing
         ("// best\n{\"a\": 1, \"b\": 2}", "a=1 b=2"), ("a,b\n-,s\n1,2\n", "a=1 b=2"),
     ])
     func `a file has these numbers`(text: String, expected: String) {
+        #expect(read(Array(text.utf8)) == expected)
+    }
+
+    @Test(arguments: [
+        ("a,b\n1,2\n,\n", "a=nan b=nan"), ("a\n1\n\"\"\n", "a=nan"), (",a\n0,1\n1,\n", "a=nan"),
+        ("a,b\r\n1,2\r\n,\r\n", "a=1 b=2"), ("a\n1\nNA\n", "a=nan"),
+        ("a,b\n1,2\nNA,NA\n", "a=nan b=nan"),
+        ("loss: 1\nloss: tensor(nan, grad_fn=<Mean0>)\n", "loss=nan"),
+        ("a\ntensor(1.5)\ntensor(nan)\n", "a=nan"),
+        (
+            "epoch,lr,step,train,val\n,3,0,,\n0,,0,,8\n,2,1,,\n0,,1,7,\n,1,2,,\n",
+            "epoch=0 lr=1 step=1 train=7 val=8"
+        ),
+        (
+            #"{"h": [{"step": 1, "loss": 3}, {"step": 1, "eval": 2}, {"step": 2, "time": 9}]}"#,
+            "h.eval=2 h.loss=3 h.step=2 h.time=9"
+        ),
+        ("{\"step\": 1, \"a\": 1, \"b\": 2}\n{\"step\": 2, \"a\": null}\n", "b=2 step=2"),
+        ("Epoch 1: loss=1\nEpoch 2: loss=0.3, acc=0.9\n", "Epoch=2 loss=0.3 acc=0.9"),
+        ("Epoch [2/5], Loss: 0.3\n", "Epoch=2 Loss=0.3"),
+    ])
+    func `a training log gives its latest values, and hides no NaN`(text: String, expected: String)
+    {
         #expect(read(Array(text.utf8)) == expected)
     }
 
@@ -78,7 +101,9 @@ import Testing
             }.joined()
             guard let fields = try? ResultFile(Array(text.utf8), name: "f").fields else { continue }
             #expect(Set(fields.map(\.name)).count == fields.count, "\(text)")
-            #expect(fields.allSatisfy { $0.text.contains(where: \.isNumber) }, "\(text)")
+            #expect(
+                fields.allSatisfy { $0.text == "nan" || $0.text.contains(where: \.isNumber) },
+                "\(text)")
         }
     }
 

@@ -43,7 +43,9 @@ package struct ResultFile: Equatable, Sendable {
             if let assignments = ResultLines(lines)?.fields {
                 fields = assignments
             } else {
-                fields = try ResultTable(lines, name: name).fields
+                fields = try ResultTable(
+                    lines, name: name, isSpreadsheet: bytes.contains(0x0D) || bytes[0] >= 0xEF
+                ).fields
             }
         }
         guard !fields.isEmpty else { throw InvalidInput("has no numbers") }
@@ -58,6 +60,11 @@ package struct ResultFile: Equatable, Sendable {
     static func number(in cell: String, hasDecimalComma: Bool = false) -> String? {
         let text = cell.trimmingCharacters(in: .whitespaces).replacing("\u{2212}", with: "-")
         if value(of: text) != nil { return text }
+        if ["NA", "<NA>", ".nan"].contains(text) { return "nan" }
+        if ["tensor(", "np.float", "Array(", "tf.Tensor("].contains(where: text.hasPrefix) {
+            let inner = String(text.drop { $0 != "(" }.dropFirst().prefix { !",)".contains($0) })
+            return value(of: inner).map { _ in inner }
+        }
         let dotted = text.replacing(",", with: ".")
         let sides = text.drop { "+-".contains($0) }.split(separator: ",")
         let mayBeGrouped =
@@ -87,7 +94,8 @@ package struct ResultFile: Equatable, Sendable {
             let last = records.suffix(isGrowing ? 2 : 1).reversed().lazy.compactMap(JSONValue.init)
                 .first
         else { throw InvalidInput("is not valid JSON") }
-        return last
+        return last.completed(
+            by: records.suffix(JSONValue.historyCountMax).compactMap(JSONValue.init))
     }
 }
 
@@ -98,6 +106,9 @@ private indirect enum JSONValue: Decodable {
     /// A JSON array, of which only the last element is kept.
     case last(JSONValue)
     case other
+
+    /// How many of a log's last lines are searched for values.
+    static let historyCountMax = 2_000
 
     /// Parses as JSON5, to accept Python's `NaN` and `Infinity`, comments and trailing commas.
     init?(_ text: String) {
@@ -117,8 +128,19 @@ private indirect enum JSONValue: Decodable {
         } else if let object = try? value.decode([String: JSONValue].self) {
             self = .object(object)
         } else {
-            self = (try? value.decode([JSONValue].self))?.last.map(Self.last) ?? .other
+            let all = (try? value.decode([JSONValue].self)) ?? []
+            self = all.last.map { .last($0.completed(by: all)) } ?? .other
         }
+    }
+
+    /// Gives the last record of a training log each key's latest value; a `null` hides the older ones.
+    func completed(by history: @autoclosure () -> [JSONValue]) -> JSONValue {
+        guard case .object(var members) = self, members["step"] != nil || members["epoch"] != nil
+        else { return self }
+        for case .object(let earlier) in history().reversed() {
+            members.merge(earlier) { later, _ in later }
+        }
+        return .object(members)
     }
 
     func fields(named name: String?, or lone: String) -> [ResultFile.Field] {

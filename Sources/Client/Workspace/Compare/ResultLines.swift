@@ -13,7 +13,7 @@ struct ResultLines {
         var parents: [(indent: Int, name: String)] = []
         for whole in lines {
             let indent = whole.prefix(while: \.isWhitespace).count
-            let line = whole.dropFirst(indent).prefix { $0 != "#" }
+            let line = Self.withCounter(whole.dropFirst(indent).prefix { $0 != "#" })
             let isListItem = line.hasPrefix("- ") && !parents.isEmpty
             if line.isEmpty || line == "---" || isListItem { continue }
             guard let cut = line.firstIndex(where: ":=".contains), line.first?.isLetter == true,
@@ -32,6 +32,17 @@ struct ResultLines {
 
     /// The numbers, in the order in which their names first occur.
     var fields: [ResultFile.Field] { names.map { .init(name: $0, text: texts[$0] ?? "") } }
+
+    /// Rewrites a label such as `Epoch 2/10:` as the pair `Epoch=2`.
+    private static func withCounter(_ line: Substring) -> Substring {
+        let name = line.prefix(while: \.isLetter)
+        let rest = line.dropFirst(name.count).drop(while: " [".contains)
+        let (number, pairs) = (rest.prefix(while: \.isNumber), rest.drop { !$0.isLetter })
+        guard ["epoch", "step", "iter", "iteration"].contains(name.lowercased()), !number.isEmpty,
+            pairs.contains(where: ":=".contains)
+        else { return line }
+        return "\(name)=\(number) \(pairs)"
+    }
 
     /// Adds the number in `value`, and any further `name=number` pairs that follow it.
     private mutating func add(_ value: Substring, as first: String, below prefix: String) {

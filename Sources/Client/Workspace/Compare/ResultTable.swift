@@ -15,7 +15,9 @@ struct ResultTable {
     private static let counters = ["epoch", "step"]
 
     /// Parses a table's separator, headings and last data row, ignoring any title or footnote.
-    init(_ all: [String], name: String) throws(InvalidInput) {
+    ///
+    /// pandas writes a row of NaN as bare commas, which in a spreadsheet's file are only an empty row.
+    init(_ all: [String], name: String, isSpreadsheet: Bool) throws(InvalidInput) {
         var lines =
             all.prefix(Self.edgeLineCount)
             + all.dropFirst(Self.edgeLineCount).suffix(Self.edgeLineCount)
@@ -57,11 +59,28 @@ struct ResultTable {
             throw InvalidInput(
                 "has \(last.count) cells in its last row, under \(names.count) headings")
         }
-        if let counter = Self.counters.lazy.compactMap(names.firstIndex).first, counter < last.count
+        let end = lines.last { !$0.isEmpty }
+        if !isSpreadsheet, rows.last == data.last, Self.pairs(in: rows) == nil,
+            end
+                == (names.count == 1
+                    ? "\"\"" : String(repeating: separator, count: names.count - 1)),
+            top == 0
+        {
+            last = names.map { _ in "" }
+        } else if let counter = Self.counters.lazy.compactMap(names.firstIndex).first,
+            counter < last.count
         {
             last = Self.record(endingWith: last, in: data, counter: counter, names: names)
         } else if let pairs = Self.pairs(in: rows) {
             (names, last) = (pairs.map { $0[0] }, pairs.map { $0[1] })
+        }
+        if zip(names, last).allSatisfy({ $1.isEmpty || $0.isEmpty || Self.counters.contains($0) }) {
+            for column in last.indices
+            where last[column].isEmpty
+                && data.contains(where: { column < $0.count && Self.isNumber($0[column]) })
+            {
+                last[column] = "nan"
+            }
         }
         var seen: Set<String> = []
         for (column, (heading, cell)) in zip(names, last).enumerated()
@@ -83,6 +102,14 @@ struct ResultTable {
     private static func record(
         endingWith last: [String], in data: [[String]], counter: Int, names: [String]
     ) -> [String] {
+        // Lightning's rows for learning rates have no epoch.
+        func isAside(_ row: [String]) -> Bool { row.count == last.count && row[counter].isEmpty }
+        if let aside = data.last(where: isAside), case let main = data.filter({ !isAside($0) }),
+            let end = main.last, end.count == last.count
+        {
+            return zip(record(endingWith: end, in: main, counter: counter, names: names), aside).map
+            { $0.isEmpty ? $1 : $0 }
+        }
         var (rest, merged) = (data[...], last)
         func mergeRows(like model: [String]) {
             while let row = rest.last, row.count == last.count, row[counter] == model[counter] {
