@@ -18,10 +18,15 @@ package struct PathTally: Hashable, Sendable {
     }
 
     /// The tally for a message, such as `'out.txt' and 2 more`; `nil` when there is no path.
-    package var text: String? {
+    package var text: String? { text(sizeBytesMax: Self.shownSizeBytesMax) }
+
+    /// The same with the whole path, for a loss.
+    package var wholeText: String? { text(sizeBytesMax: .max) }
+
+    private func text(sizeBytesMax: Int) -> String? {
         guard let bytes = first else { return nil }
         // Don't cut inside a UTF-8 character.
-        let end = bytes.suffix(Self.shownSizeBytesMax).drop(while: UTF8.isContinuation)
+        let end = bytes.suffix(sizeBytesMax).drop(while: UTF8.isContinuation)
         let shown = (end.count < bytes.count ? "..." : "") + String(decoding: end, as: UTF8.self)
         return FileTreeError.quoted(shown) + (count > 1 ? " and \(count - 1) more" : "")
     }

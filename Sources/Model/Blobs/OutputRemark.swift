@@ -24,6 +24,8 @@ package struct OutputRemark: Hashable, Sendable {
         case dataChanges = "data_changes"
         /// The task opened large files of a data set for writing, which copied them, but only read.
         case dataCopies = "data_copies"
+        /// The task installed software, into an installed folder or `~/.local`.
+        case installs
 
         /// The cause's stored one-letter code.
         var letter: Character {
@@ -39,6 +41,7 @@ package struct OutputRemark: Hashable, Sendable {
             case .homeSettings: "c"
             case .dataChanges: "t"
             case .dataCopies: "o"
+            case .installs: "i"
             }
         }
     }
@@ -50,6 +53,25 @@ package struct OutputRemark: Hashable, Sendable {
 
     package init(_ cause: Cause, detail: String = "") {
         (self.cause, self.detail) = (cause, detail)
+    }
+
+    /// The detail within a size: a quoted path loses its beginning, and anything else goes whole.
+    func detail(sizeBytesMax: Int) -> String {
+        guard detail.utf8.count > sizeBytesMax else { return detail }
+        guard detail.first == "'", sizeBytesMax >= 48 else { return "" }
+        let end = detail.utf8.suffix(sizeBytesMax - 4).drop(while: UTF8.isContinuation)
+        return "'..." + String(decoding: end, as: UTF8.self)
+    }
+
+    /// The value of `--home-path` that keeps the detail's file, or its folder if it has several.
+    private var homePath: String {
+        let path = detail.dropFirst().prefix { $0 != "'" }
+        guard path.hasPrefix("~/"), detail.count(where: { $0 == "'" }) == 2 else { return "PATH" }
+        let names = path.dropFirst(2).split(separator: "/")
+        let isAlone = detail.last == "'" || names.count < (names.first == ".config" ? 3 : 2)
+        let rest = names.dropLast(isAlone ? 0 : 1).joined(separator: "/")
+        return rest.allSatisfy { $0.isLetter || $0.isNumber || "/._-".contains($0) }
+            ? "~/\(rest)" : "~/'\(rest)'"
     }
 
     /// What has happened and what to do, as a whole clause.
@@ -64,11 +86,11 @@ package struct OutputRemark: Hashable, Sendable {
             "a background process was killed while it wrote a file\(paths); let the program wait "
                 + "for it"
         case .strayFiles:
-            "new files outside \(TaskFiles.directory) were discarded\(paths); write results "
-                + "inside the folder that is sent"
+            "new files outside the folder that is sent were discarded\(paths); write results inside it"
         case .homeFiles, .homeSettings:
-            "new files in the home were discarded\(paths); to get such files, name their folder "
-                + "with --home-path"
+            "new files in the home were discarded\(paths); to get them next time, add: --home-path \(homePath)"
+        case .installs:
+            "what the task installed was discarded\(paths); install it at home, without 'client run'"
         case .dataChanges:
             "changes to a data set were discarded\(paths); write results elsewhere, or store a new "
                 + "version with 'client data put'"

@@ -69,8 +69,7 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
             if !kept.isEmpty { add(key + kept) }
         }
         for remark in remarks {
-            let fits = remark.detail.utf8.count <= room()
-            add("x\(remark.cause.letter)" + (fits ? Self.plain(remark.detail, room()) : ""))
+            add("x\(remark.cause.letter)" + Self.plain(remark.detail(sizeBytesMax: room()), room()))
             reserved -= 3
         }
         self.init(bytes: Array(head) + fields)

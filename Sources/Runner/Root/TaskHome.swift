@@ -102,7 +102,8 @@ struct TaskHome {
     ///
     /// Both paths lead to the same files, but programs record the one that they were started with.
     func relocating(_ spec: TaskSpec) -> TaskSpec {
-        guard let top = project.map(Files.path) else { return spec }
+        guard spec.livesAtHome else { return spec }
+        let top = project.map(Files.path) ?? TaskFiles.directory
         func moved(_ text: String) -> String {
             Self.path(text, liesIn: TaskFiles.directory)
                 ? top + text.dropFirst(TaskFiles.directory.count) : text
@@ -120,10 +121,9 @@ struct TaskHome {
                 separator: ":", omittingEmptySubsequences: false)
             return "\(key)=" + entries.map { moved(String($0)) }.joined(separator: ":")
         }
-        // Set `PWD`, so that a shell shows the same symlinked path as on the submitter's machine.
-        if let logical = spec.localPaths.dropFirst().first, let folder = spec.workingDirectory,
-            Self.path(folder, liesIn: top)
-        {
+        // Make reads `PWD`, and a shell then shows the same symlinked path as on the submitter's machine.
+        if let folder = spec.workingDirectory, Self.path(folder, liesIn: top) {
+            let logical = project == nil ? top : spec.localPaths.dropFirst().first ?? top
             spec.environment = BundleWriter.merge(
                 ["PWD=\(logical)\(folder.dropFirst(top.count))"], spec.environment)
         }

@@ -94,7 +94,7 @@ final class WorkOutputs: Sendable {
             let tree = try? limit.run({ try home.store(with: marks, in: blobs, $0) })
         {
             outputs.marks = tree
-            if let names = home.discarded.text {
+            if let names = home.discarded.wholeText {
                 outputs.remarks.append(OutputRemark(.homeFiles, detail: names))
             }
         } else if !marks.isEmpty {

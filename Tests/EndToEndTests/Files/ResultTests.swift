@@ -335,7 +335,7 @@ struct ResultTests {
                 #"""
                 silent client run --here sh -c 'mkdir ~/.cache; echo 1 | tee /tmp/a /var/tmp/b ~/.cache/c || true'
                 exits 0 client run --here --array 1-3 --chunk 1 sh -c 'mkdir ../results; echo 1 >../results/a'
-                said "members 1, 2, 3: new files outside /work were discarded: '/results/a'"; lines 1
+                said "members 1, 2, 3: new files outside the folder that is sent were discarded: '/results/a'"; lines 1
                 """#),
         ])
     }

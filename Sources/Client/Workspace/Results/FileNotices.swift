@@ -85,7 +85,7 @@ extension RemarkView {
         case .homeSettings:
             !Memo.advice.add([(try? Project.find())?.key(for: message) ?? message]).isEmpty
         case .memoryKill, .killedWriter, .strayFiles, .homeFiles, .missingLocale, .processLimit,
-            .dataChanges, .dataCopies:
+            .dataChanges, .dataCopies, .installs:
             true
         case nil: cause != OutputMarks.unnamedCause
         }
