@@ -142,7 +142,7 @@ struct SameAnswerTests {
         try home.write("bin/poetry", "#!/bin/sh\nshift; MODE=1 PATH=~/env/bin:$PATH exec \"$@\"")
         home.variables["PATH"] = "~/bin"
         let run = try await home.run("--here poetry run pytest -q")
-        #expect(run.uploads.command == ["pytest", "-q"] && run.notices.count == 1)
+        #expect(run.uploads.command == ["pytest", "-q"] && run.notices.isEmpty)
         #expect(home.places(run.uploads.software) == ["~/env"])
         #expect(run.spec.environment?.contains("MODE=1") == true)
         let home = home

@@ -30,12 +30,14 @@ package struct PrivateFiles: Sendable {
             "id_ed25519", ".env.local",
         ].map { Array($0.utf8) })
 
+    /// Whether a file's name is usual for passwords and keys.
+    package static func isSecret(_ name: [UInt8]) -> Bool {
+        secretNames.contains(name) || name.suffix(4).elementsEqual(".env".utf8)
+    }
+
     /// Takes the next entry of a walk.
     mutating func add(_ path: TreePath, _ status: FileStatus) {
-        let name = path.name
-        let isSecret =
-            status.kind == .file
-            && (Self.secretNames.contains(name) || name.suffix(4).elementsEqual(".env".utf8))
+        let isSecret = status.kind == .file && Self.isSecret(path.name)
         if isSecret { likelySecrets.add(path) }
         guard lastOwnerOnly?.contains(path) != true, status.kind != .link else { return }
         if status.mode & 0o044 != 0 {

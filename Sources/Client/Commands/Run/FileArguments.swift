@@ -37,6 +37,8 @@ struct FileArguments: ParsableArguments {
     var homePath: [String] = []
     @Option(for: \.data) var data: [String]
     @Flag(for: \.delete) var delete: Bool
+    @Flag(help: "Keep the files that the task deletes, although magpie.toml has delete = true.")
+    var noDelete = false
     @Option(
         help: ArgumentHelp(
             "Send an installed folder, such as a tool or an environment. The task sees it "
@@ -62,7 +64,7 @@ struct FileArguments: ParsableArguments {
     func read(into request: inout RunRequest, in project: Project?) throws {
         let switches: KeyValuePairs = [
             "--here": here || project != nil, "--no-project": noProject, "--with-env": withEnv,
-            "--without-env": withoutEnv, "--no-cache": noCache,
+            "--without-env": withoutEnv, "--no-cache": noCache, "--no-delete": noDelete,
         ]
         request.typedOptions += switches.filter(\.value).map(\.key) + upload.typed("--upload")
         request.typedOptions +=
@@ -87,6 +89,7 @@ struct FileArguments: ParsableArguments {
             with, withEnv, withoutEnv
         )
         (request.files.noCache, request.files.clearsCache) = (noCache, clearCache)
+        request.files.noDelete = noDelete
         // In a project, `--data` paths are resolved later, together with the data paths in the
         // project's settings.
         try request.spec.set(

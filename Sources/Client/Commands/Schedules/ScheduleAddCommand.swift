@@ -100,7 +100,8 @@ struct ScheduleAddCommand: SubmittingCommand {
         guard !command.withoutSeparator.isEmpty || task.image != nil else {
             throw Self.misuse("specify a command")
         }
-        let run = try sharedRequest()
+        var run = try sharedRequest()
+        run.files.noDelete = true
         var request = AddScheduleRequest(cron: cron, spec: try run.checkedSpec())
         (request.timeZone, request.overlap, request.ack) = (zone, overlap, ack)
         request.deadlineSeconds = try RunRequest.reading("--deadline", deadline, Quantities.seconds)

@@ -80,9 +80,6 @@ extension RunRequest {
         else { return nil }
         var request = self
         request.spec.stdin = true
-        request.advice =
-            advice
-            ?? "the task reads the file on standard input, so it cannot start over on another node"
         return (try? request.checkedSpec()).map { _ in request }
     }
 

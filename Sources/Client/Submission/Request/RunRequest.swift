@@ -99,8 +99,12 @@ package struct RunRequest {
                 throw ClientFailure(run: failure.message)
             }
         }
-        let plan = try await RunPlan(
+        var plan = try await RunPlan(
             spec, files, choosesVariables: !isJob, cluster: ClusterFacts(api))
+        if let answered = plan.askAboutHome(files) {
+            plan = try await RunPlan(
+                spec, answered, choosesVariables: !isJob, cluster: ClusterFacts(api))
+        }
         plan.notices.forEach(Output.notice)
         if let project = files.project, let given = spec.dependencies, !isJob {
             var steps = Steps(in: project, beside: plan.uploads, api)

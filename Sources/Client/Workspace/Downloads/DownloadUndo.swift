@@ -15,10 +15,6 @@ package struct DownloadUndo {
 
     /// How many paths of each kind are listed; a dry run lists all.
     private static let listedCountMax = 20
-    /// The files of build tools that go by modification times.
-    private static let buildFiles = [
-        "Makefile", "makefile", "CMakeLists.txt", "meson.build", "Snakefile", "Cargo.toml",
-    ]
     /// The shortest part of an ID that also selects a download into another folder.
     private static let longIDLengthMin = 8
 
@@ -115,7 +111,7 @@ package struct DownloadUndo {
             )
         }
         if counts["restored"] != nil,
-            Self.buildFiles.contains(where: { Files.exists("\(header.root)/\($0)") })
+            KnownTools.hasBuild(in: header.root)
         {
             lines.append(
                 "These have their old times, so a build may not notice them until you touch them")

@@ -94,7 +94,7 @@ package final class LocalComparison: @unchecked Sendable {
 
     /// Whether a path is worth reporting; folders of experiment trackers such as wandb are not.
     private static func isNews(_ path: TreePath) -> Bool {
-        !LocalPath("\(path)").names.contains(where: ProjectSetup.trackers.contains)
+        !KnownTools.isTrackers("\(path)")
     }
 
     private static func names(_ paths: [TreePath]) -> String? {

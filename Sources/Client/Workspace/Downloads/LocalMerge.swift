@@ -49,6 +49,8 @@ final class LocalMerge {
     private let isUploadUnknown: Bool
     private let links = NamedLinks()
     private var edit: FileOrigins.Edit?
+    /// Whether a build tool may use the edited file.
+    private var hasBuild = false
     private var nextEditSearch = ContinuousClock.now
 
     private var replaced = Examples()
@@ -209,7 +211,7 @@ final class LocalMerge {
                 "client: \(links) back without a target on this machine: \(dangling.text); to get "
                     + "a target that is in /work, copy it too, or name it in --download")
         }
-        if isBackdated, let edit {
+        if isBackdated, hasBuild, let edit {
             lines.append(
                 "client: \(edit.path) is newer than the task's copy, so the files that came back "
                     + "are dated before it, and make will rebuild what depends on it")
@@ -261,6 +263,11 @@ final class LocalMerge {
         let start = ContinuousClock.now
         guard edit == nil, start >= nextEditSearch else { return }
         edit = origins.firstEdit(in: folder)
+        hasBuild =
+            edit.map {
+                LocalPath("/\($0.path)").ancestry.contains { KnownTools.hasBuild(in: folder + $0) }
+                    || KnownTools.hasBuild(in: folder)
+            } ?? false
         nextEditSearch = start + (ContinuousClock.now - start) * 20
     }
 

@@ -12,13 +12,22 @@ struct CachedModel: Sendable {
     /// The names by which code refers to the model, most qualified first.
     let names: [String]
 
-    /// All models in the known model caches on this machine.
-    static func all(_ shell: [String: String]) -> [CachedModel] {
-        KnownTools.modelStores.flatMap { store in
+    /// Whether it has all of its files.
+    var isWhole: Bool { KnownTools.modelStores.first { $0.usual == store }?.isWhole(path) ?? true }
+
+    /// All models in the known caches on this machine, unless the task's `own` variables move a cache.
+    static func all(_ shell: [String: String], own: [String: String] = [:]) -> [CachedModel] {
+        KnownTools.modelStores.flatMap { store -> [CachedModel] in
+            let usual = "\(shell["HOME"] ?? "")/.cache/\(store.usual)"
+            guard
+                store.variables.allSatisfy({
+                    own[$0.key].map { usual.lies(in: LocalPath($0).normalized) } ?? true
+                })
+            else { return [] }
             let moved = store.variables.lazy.compactMap { name, rest in
                 shell[name].flatMap { $0.isAbsolutePath ? "\($0)/\(rest)" : nil }
             }.first
-            let folder = moved ?? "\(shell["HOME"] ?? "")/.cache/\(store.usual)"
+            let folder = moved ?? usual
             return LocalPath(LocalPath(folder).normalized).entries.sorted().compactMap { path in
                 let names = store.names(LocalPath(path).name ?? "").filter { $0.count > 2 }.distinct
                 return names.isEmpty
@@ -27,11 +36,27 @@ struct CachedModel: Sendable {
         }
     }
 
-    /// Whether `text` contains one of the model's names as a whole word.
+    /// The models that `text` names.
+    static func named(in text: String, among models: [CachedModel]) -> [CachedModel] {
+        // Caches respell names: `org/MyData` becomes `org/my_data`, and `shufflenet_v2` loses its underscore.
+        func folded(_ text: String) -> String {
+            String(
+                decoding: text.utf8.filter { $0 != UInt8(ascii: "_") }.map {
+                    (65...90).contains($0) ? $0 + 32 : $0
+                }, as: UTF8.self)
+        }
+        let plain = folded(text)
+        return models.filter { model in
+            let distinct = model.names.filter { $0.contains { $0 == "/" || $0.isNumber } }
+            return has(model.names, in: text) || has(distinct.map(folded), in: plain)
+        }
+    }
+
+    /// Whether `text` contains one of `names` as a whole word.
     ///
     /// A name without its `ORG/` prefix may be an everyday word, so it matches only where it looks
     /// like a value, call or argument: after a quote, `=`, `: ` or `.`, or at the start of a line.
-    func isNamed(in text: String) -> Bool {
+    private static func has(_ names: [String], in text: String) -> Bool {
         func isOfWord(_ byte: CChar) -> Bool {
             isalnum(Int32(UInt8(truncatingIfNeeded: byte))) != 0
                 || "-_/".utf8.contains(UInt8(truncatingIfNeeded: byte))
@@ -48,7 +73,7 @@ struct CachedModel: Sendable {
                     let before = String(
                         decoding: [found[-2], found[-1]].map { UInt8(truncatingIfNeeded: $0) },
                         as: UTF8.self)
-                    return name.contains("/")
+                    return name.contains("/") || name.contains(" ")
                         || name.contains(where: \.isNumber) && before.hasSuffix(" ")
                         || ["\"", "'", "=", ": ", ".", "\n"].contains(where: before.hasSuffix)
                 }
@@ -65,7 +90,15 @@ extension [CachedModel] {
             let (path, store) = (LocalPath(model.path), "\(home.real)/.cache/\(model.store)")
             guard let name = path.name, let parent = path.parent.resolved else { continue }
             if path.type == S_IFDIR, let real = path.resolved {
-                folders.append((real, "\(store)/\(name)", [.init(path: real)]))
+                // Hugging Face links large files to a store that all its models share.
+                let shared = LocalPath("\(real)/blobs").entries.filter {
+                    LocalPath($0).resolved?.lies(in: "\(parent)/blobs") == true
+                }
+                folders.append(
+                    (
+                        real, "\(store)/\(name)",
+                        [.init(path: real, omitted: shared)] + shared.map { .init(path: $0) }
+                    ))
             } else if let index = folders.firstIndex(where: { $0.place == store }) {
                 folders[index].parts.append(.init(path: "\(parent)/\(name)"))
             } else if model.store.hasSuffix("checkpoints") {

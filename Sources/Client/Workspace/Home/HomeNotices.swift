@@ -42,8 +42,7 @@ struct HomeNotices {
 
     /// Notes a link into `~/.cache`, unless it is an experiment tracker's link to its own log.
     mutating func addCacheLink(_ path: String, to target: String) {
-        let isTrackers = LocalPath(target).names.contains(where: ProjectSetup.trackers.contains)
-        if !isTrackers || !target.hasSuffix(".log") { cacheLinks[target] = path }
+        if !KnownTools.isTrackers(target) || !target.hasSuffix(".log") { cacheLinks[target] = path }
     }
 
     /// The lines for all that was noted since the last call.

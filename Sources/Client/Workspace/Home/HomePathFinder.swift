@@ -52,6 +52,29 @@ struct HomePathFinder {
         return [HomePath(name: name, real: real)]
     }
 
+    /// Why an absolute path cannot be a home path, and what to do instead.
+    func obstacle(to path: String) -> String {
+        let (real, oneWay) = (LocalPath(path).destination, "to send it one way, use --with")
+        guard !home.real.lies(in: real) else {
+            return "that would send your whole home; name a folder in it"
+        }
+        guard let name = home.name(of: path) else { return "it is outside your home; \(oneWay)" }
+        if name.lies(in: ".cache") { return "~/.cache is the node's; \(oneWay)" }
+        if let own = Self.ownFolders.first(where: { $0.lies(in: name) || name.lies(in: $0) }) {
+            return "Magpie's own ~/\(own) must stay here; name another folder"
+        }
+        if visible.project.top.lies(in: real) {
+            return "it contains the project; name a folder beside that"
+        }
+        if let other = taken.first(where: { $0.lies(in: real) || real.lies(in: $0) }) {
+            return
+                "the task gets \(Shell.quoted(other)) as installed software or a shared folder; name a folder beside that"
+        }
+        return links.mayFollow(path)
+            ? "it is no ordinary file or folder of yours; copy it into the project"
+            : "a task made a link on the way to it; name \(Shell.quoted(real))"
+    }
+
     /// The path below the home that `word` names, up to its first wildcard.
     private func name(in word: String, allowsDots: Bool) -> String? {
         var text = VisiblePaths.path(in: word)
@@ -101,7 +124,7 @@ struct HomePathFinder {
     }
 
     /// Makes `path` absolute, and resolves its leading `..` lexically.
-    private static func joining(_ path: String, to folder: String) -> String {
+    static func joining(_ path: String, to folder: String) -> String {
         guard !path.isAbsolutePath else { return path }
         let names = LocalPath(path).names
         let rest = names.drop { $0 == ".." }

@@ -14,6 +14,8 @@ struct HomePlan: Sendable {
 
     private let project: Project
     private let words: [String]
+    /// The `KEY=VALUE` defaults that keep tools out of the lasting cache.
+    private(set) var settings: [String] = []
 
     /// The maximum array size for expanding a path's placeholders once per array member.
     ///
@@ -28,17 +30,25 @@ struct HomePlan: Sendable {
     }
 
     /// Selects the cached models to upload; returns a warning if there are too many.
-    mutating func chooseModels(_ shell: [String: String]) -> String? {
-        let cached = CachedModel.all(shell).filter {
+    mutating func chooseModels(_ shell: [String: String], for spec: SpecView) -> String? {
+        let own = Dictionary(
+            (spec.environment ?? []).compactMap(\.keyAndValue).map { ($0.key, $0.value) }
+        ) { $1 }
+        let volumes = (spec.volumes ?? []).compactMap { try? Quantities.volume($0).target }
+        let cached = CachedModel.all(shell, own: own).filter {
             LocalPath($0.path).resolved?.lies(in: project.top) == false
+                && !volumes.contains(where: $0.path.lies)
         }
         guard !cached.isEmpty else { return nil }
-        let (command, code) = (
-            words.joined(separator: "\n"), ProjectCode.text(of: project, and: words)
-        )
+        let first = CachedModel.named(in: words.joined(separator: "\n"), among: cached)
+        let others = cached.filter { !first.map(\.path).contains($0.path) }
+        // A part of a model would hide the whole one that a task with a network keeps on its node.
+        let isOffline =
+            [nil, "none"].contains(spec.container.network)
+            || ![nil, "", "0"].contains(own["HF_HUB_OFFLINE"] ?? shell["HF_HUB_OFFLINE"])
         let named =
-            cached.filter { $0.isNamed(in: command) }
-            + cached.filter { !$0.isNamed(in: command) && $0.isNamed(in: code) }
+            (first + CachedModel.named(in: ProjectCode.text(of: project, and: words), among: others))
+            .filter { isOffline || $0.isWhole }
         models = Array(named.prefix(Self.modelCountMax))
         return named.dropFirst(Self.modelCountMax).first.map {
             "only \(Self.modelCountMax) of the \(named.count) cached models that the project names go along; "
@@ -78,16 +88,23 @@ struct HomePlan: Sendable {
         where visible.missing(path) != nil && !paths.contains(LocalPath(path).destination) {
             throw ClientFailure(
                 run:
-                    "\(Shell.quoted(path)) cannot be part of the run: that takes a path in your home, outside "
-                    + "~/.cache, that holds neither the project, an environment nor Magpie's own files; to send a folder "
-                    + "one way, use --with")
+                    "\(Shell.quoted(path))\(project.file.homePaths.contains(path) ? ", from \(project.path)," : "") cannot be part of the run, since \(finder.obstacle(to: path))"
+            )
         }
+        // An image has its own home, and no lasting cache.
+        guard spec.image == nil, spec.rootfs == nil else { return }
+        let packages = Array(KnownTools.stagingFolders.keys) + KnownTools.privateCaches.keys
+        let imports =
+            hasPython
+            ? ProjectCode.mentioned(
+                packages.flatMap { ["import \($0)", "from \($0)"] }, in: project) : []
+        func isUsed(_ package: String) -> Bool {
+            imports.contains { $0.hasSuffix(" \(package)") }
+                || software?.siteFolders.contains { Files.exists("\($0)/\(package)") } == true
+        }
+        settings = KnownTools.privateCaches.filter { isUsed($0.key) }.values.sorted()
         for (package, folder) in KnownTools.stagingFolders {
-            let sites = software?.siteFolders ?? []
-            let isUsed =
-                sites.contains { Files.exists("\($0)/\(package)") }
-                || hasPython && !ProjectCode.mentioned(["import \(package)"], in: project).isEmpty
-            if isUsed, !paths.contains(LocalPath("\(home.real)/\(folder)").destination),
+            if isUsed(package), !paths.contains(LocalPath("\(home.real)/\(folder)").destination),
                 visible.missing("\(home.real)/\(folder)") != nil,
                 !finder.taken.contains(where: "\(home.real)/\(folder)".lies)
             {
@@ -114,15 +131,5 @@ struct HomePlan: Sendable {
                 (values + own).reduce(word) { $0.replacing($1.0, with: $1.1) }
             }
         }
-    }
-
-    /// A notice that lists the models that are sent with this project for the first time.
-    var modelNotice: String? {
-        let new = Memo.advice.add(models.map { project.key(for: $0.path) })
-        return models.filter { new.contains(project.key(for: $0.path)) }.map { $0.names[0] }
-            .nonEmpty.map {
-                "sending \($0.joined(separator: ", ")) from your model cache, since the command or the code names "
-                    + "\($0.count == 1 ? "it" : "them"); --without-env sends none"
-            }
     }
 }

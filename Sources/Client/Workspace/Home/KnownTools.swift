@@ -12,6 +12,8 @@ enum KnownTools {
         /// The variables that override the cache's location, in order of precedence, each with a
         /// subpath to append to its value.
         let variables: KeyValuePairs<String, String>
+        /// Whether the entry at a path has all of its files.
+        var isWhole: @Sendable (String) -> Bool = { _ in true }
         /// Returns the names by which code refers to a cache entry; empty if the entry is not a
         /// model, such as an access token.
         let names: @Sendable (String) -> [String]
@@ -26,6 +28,22 @@ enum KnownTools {
         ///
         /// Credentials, such as `credentials.toml`, are not uploaded.
         let folders: [(variable: String, usual: String, entries: [String])]
+        /// The entries to upload from the folder above the launcher's own `bin`.
+        var installation: [String] = []
+    }
+
+    /// A tool that keeps data or settings in the home, about which the client asks.
+    struct HomeUser {
+        /// The name of its program and of its Python package.
+        let name: String
+        /// The variable that moves its folder; the client then asks about that variable instead.
+        let variable: String
+        /// The paths below the home that it reads; never a login or a key.
+        let read: [String]
+        /// The paths that it creates, which count even before they exist.
+        var written: [String] = []
+        /// Other texts by which code shows that it uses the tool.
+        var signs: [String] = []
     }
 
     static let modelStores = [
@@ -36,18 +54,43 @@ enum KnownTools {
             variables: [
                 "HF_HUB_CACHE": "", "HUGGINGFACE_HUB_CACHE": "", "HF_HOME": "hub",
                 "XDG_CACHE_HOME": "huggingface/hub",
-            ]
+            ], isWhole: hasWeights
         ) { entry in
             let fields = entry.split(separator: "--").map(String.init)
             guard ["models", "datasets"].contains(fields.first), fields.count > 1 else { return [] }
             return [fields.dropFirst().joined(separator: "/"), fields[fields.count - 1]]
         },
-        // PyTorch Hub's cached models have names like `resnet18-f37072fd.pth`.
+        // A prepared data set is `ORG___NAME`, or an old one's `NAME`; the others come from local files.
+        ModelStore(
+            usual: "huggingface/datasets",
+            variables: [
+                "HF_DATASETS_CACHE": "", "HF_HOME": "datasets",
+                "XDG_CACHE_HOME": "huggingface/datasets",
+            ]
+        ) { entry in
+            let isLocal = ["arrow", "csv", "downloads", "generator", "json", "parquet", "text"]
+                .contains(entry)
+            return isLocal || ["folder", ".lock"].contains(where: entry.hasSuffix)
+                ? [] : [entry.replacing("___", with: "/")]
+        },
+        // `accelerate config` saves its answers in the cache.
+        ModelStore(
+            usual: "huggingface", variables: ["HF_HOME": "", "XDG_CACHE_HOME": "huggingface"]
+        ) {
+            $0 == "accelerate" ? ["accelerate", "accelerate launch", "accelerate-launch"] : []
+        },
+        // PyTorch Hub's cached models have names like `resnet18-f37072fd.pth` and `mnasnet1.0_top1_73.512-f206786ef8.pth`.
         ModelStore(
             usual: "torch/hub/checkpoints",
             variables: ["TORCH_HOME": "hub/checkpoints", "XDG_CACHE_HOME": "torch/hub/checkpoints"]
         ) { entry in
-            [entry, String(entry.prefix { $0 != "-" && $0 != "." })]
+            let words = entry.prefix { $0 != "-" }.replacing(".pth", with: "").split(
+                whereSeparator: "._".contains)
+            let model = words.prefix { !weightWords.contains($0) }.joined(separator: "_")
+            return [
+                entry, String(entry.prefix { $0 != "-" && $0 != "." }),
+                model.hasSuffix("_x1") ? "\(model)_0" : model,
+            ]
         },
         // PyTorch Hub's cached repositories are named `OWNER_REPOSITORY_BRANCH`.
         ModelStore(
@@ -57,6 +100,49 @@ enum KnownTools {
             return fields.count < 3
                 ? [] : ["\(fields[0])/\(fields.dropFirst().dropLast().joined(separator: "_"))"]
         },
+    ]
+
+    /// The words with which the names of torchvision's weights go on after the model's.
+    private static let weightWords = Set(
+        "1k 22k C coco fbgemm features google lc lukemelas qnnpack rwightman swag top1".split(
+            separator: " "))
+
+    static let homeUsers = [
+        HomeUser(
+            name: "keras", variable: "KERAS_HOME",
+            read: ["keras.json", "datasets", "models"].map { ".keras/\($0)" },
+            signs: ["tf.keras", "tensorflow.keras"]),
+        HomeUser(
+            name: "llm", variable: "LLM_USER_PATH",
+            read: [
+                "aliases.json", "default_embedding_model.txt", "default_model.txt", "logs-off",
+                "model_options.json", "templates",
+            ].map { ".config/io.datasette.llm/\($0)" },
+            written: ["logs.db", "embeddings.db"].map { ".config/io.datasette.llm/\($0)" }),
+        HomeUser(name: "nltk", variable: "NLTK_DATA", read: ["nltk_data"]),
+        HomeUser(
+            name: "sklearn.datasets", variable: "SCIKIT_LEARN_DATA", read: ["scikit_learn_data"],
+            signs: ["datasets.fetch_"]),
+        HomeUser(name: "wandb", variable: "WANDB_CONFIG_DIR", read: [".config/wandb/settings"]),
+    ]
+
+    /// For each Python package, a setting that takes a cache out of the lasting `~/.cache`.
+    ///
+    /// PyTorch rebuilds an extension only if its source is newer, and waits forever for a dead build's lock.
+    static let privateCaches = ["torch": "TORCH_EXTENSIONS_DIR=/tmp/torch_extensions"]
+
+    /// The folders of experiment trackers, each with the ignore rules that keep its earlier runs at home.
+    static let trackers: [(folder: String, rules: [String])] =
+        [
+            ("wandb", ["/wandb/*", "!/wandb/settings", "**/wandb/*run-2*/"]),
+            ("swanlog", ["swanlog/"]),
+        ]
+        + [".neptune", ".cometml-runs"].map { ($0, ["\($0)/"]) }
+
+    /// The files of build tools that go by modification times.
+    private static let buildFiles = [
+        "Makefile", "makefile", "GNUmakefile", "CMakeLists.txt", "meson.build", "Snakefile",
+        "Cargo.toml",
     ]
 
     /// The known launchers; pyenv, nvm and pixi are not listed, since separate code handles them.
@@ -70,12 +156,12 @@ enum KnownTools {
         Launcher(
             program: "julialauncher",
             folders: [
-                ("JULIAUP_HOME", ".juliaup", ["bin"]),
+                ("JULIAUP_DEPOT_PATH", ".julia", ["juliaup"]),
                 (
                     "JULIA_DEPOT_PATH", ".julia",
-                    ["artifacts", "compiled", "environments", "juliaup", "packages"]
+                    ["artifacts", "compiled", "environments", "packages"]
                 ),
-            ]),
+            ], installation: ["bin", "juliaupself.json"]),
     ]
 
     /// For each Python package, the folder in the user's home where it stages files; the package's
@@ -91,6 +177,31 @@ enum KnownTools {
         (#"runs/[a-z]+/(train|val|predict|exp)-?\d*"#, nil),  // YOLO
         (#"\d+"#, "run.json"),  // Sacred
     ]
+
+    /// Whether a path leads through the folder of an experiment tracker.
+    static func isTrackers(_ path: String) -> Bool {
+        LocalPath(path).names.contains(where: trackers.map(\.folder).contains)
+    }
+
+    /// Whether a folder has a build that goes by modification times.
+    static func hasBuild(in folder: String) -> Bool {
+        buildFiles.contains { Files.exists("\(folder)/\($0)") }
+    }
+
+    /// Whether a variable moves a model cache, whose entries go one by one.
+    static func movesModels(_ variable: String) -> Bool {
+        modelStores.contains { $0.variables.contains { $0.key == variable } }
+    }
+
+    /// Whether an entry of Hugging Face's cache is more than a tokenizer, or an interrupted download.
+    private static func hasWeights(_ entry: String) -> Bool {
+        let files = LocalPath("\(entry)/snapshots").entries.flatMap { LocalPath($0).entries }
+        let isLight = files.allSatisfy {
+            [".jinja", ".json", ".md", ".model", ".py", ".txt"].contains(where: $0.hasSuffix)
+        }
+        return (files.isEmpty || !isLight)
+            && !Files.names(in: "\(entry)/blobs").contains { $0.hasSuffix(".incomplete") }
+    }
 
     /// The known launcher that `program` is a symlink to or a copy of, if any.
     static func launcher(behind program: String) -> Launcher? {

@@ -90,6 +90,8 @@ struct ArgumentPaths: Sendable {
         }
         for text in ProjectCode.paths(inScriptsOf: plan.command) {
             let path = text.hasPrefix("~/") ? (home ?? "~") + text.dropFirst() : text
+            guard !visible.project.file.keepsHome(LocalPath(path, in: visible.project.folder).path)
+            else { continue }
             if let option = userHome.flatMap({ HomePaths.option(for: path, in: $0, visible) }) {
                 lines.append(
                     "the script names \(Shell.quoted(path)), which is not part of the run; to send it, and get what "
@@ -133,6 +135,8 @@ struct ArgumentPaths: Sendable {
         guard !path.hasSuffix("\\"), !visible.project.top.hasPrefix(path + " "),
             let real = visible.missing(path), let name = LocalPath(real).name
         else { return nil }
+        // That is an installer's prefix, and the node tells what was installed there.
+        guard userHome?.name(of: real) != ".local" else { return nil }
         let start = "\(Shell.quoted(path)) is outside the project, so "
         let isPattern = name.contains(where: "*?".contains)
         let isEmpty = LocalPath(real).type == S_IFDIR && LocalPath(real).entries.isEmpty

@@ -48,14 +48,19 @@ struct ExportedVariables: Sendable {
     /// Selects the shell variables to send, except the already set `names`.
     init(
         of shell: [String: String], except names: Set<String>, _ visible: VisiblePaths,
-        hasOwnRoot: Bool
+        hasOwnRoot: Bool, home: UserHome?
     ) {
         self.shell = shell
         for (name, value) in shell.sorted(by: { $0.key < $1.key })
         where !names.contains(name) && !Self.isOfLogin(name) {
             // In a list of paths, keep only those that the task can see.
             let items = value.isAbsolutePath ? value.fields(separatedBy: ":") : [value]
-            let kept = items.filter { visible.missing($0) == nil }
+            // A task has a `~/.cache` of its own, in which models have their usual places.
+            let isCache = name.contains("CACHE") && !KnownTools.movesModels(name)
+            let kept = items.filter {
+                isCache && home?.name(of: $0)?.lies(in: ".cache") == true
+                    || visible.missing($0) == nil
+            }
             let isLost = kept.count < items.count && kept.allSatisfy(\.isEmpty)
             if let cause = Self.cause(of: name, value)
                 ?? (isLost ? .path : hasOwnRoot ? .image : nil)
@@ -93,6 +98,10 @@ struct ExportedVariables: Sendable {
         let used = ProjectCode.mentioned(staying.map(\.name) + local, in: project)
         let told = (staying.map(\.name) + local).filter {
             new.contains(key($0)) || used.contains($0) || isMentioned($0)
+        }.filter { name in
+            let items = VisiblePaths.path(in: shell[name] ?? "").fields(separatedBy: ":")
+            return !items.contains(where: project.file.keepsHome)
+                && (!KnownTools.movesModels(name) || used.contains(name))
         }
         return [text { name, _ in told.contains(name) }].compactMap { $0 }
             + local.filter(told.contains).map {

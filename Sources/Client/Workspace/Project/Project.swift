@@ -129,6 +129,7 @@ package struct Project: Sendable {
             }
         }
         files.with += file.installed
+        files.homePaths += file.homePaths
         let taken = try files.sources(in: folder).map(\.destination)
         files.upload += file.uploads.filter { !taken.contains($0.destination) }
             .map { "\($0.path):\(TaskFiles.directory)/\($0.destination)" }
@@ -138,7 +139,7 @@ package struct Project: Sendable {
 
     /// The paths outside the project that `magpie.toml` lists, but the user has not yet approved.
     package var unconfirmedPaths: [String] {
-        let local = (file.installed + file.uploads.map(\.path)).map { LocalPath($0).destination }
+        let local = (file.paths + file.homePaths).map { LocalPath($0).destination }
         let paths = local.filter { !$0.lies(in: top) } + (file.options["volume"] ?? [])
         let known = paths.isEmpty ? [] : Memo.confirmations.lines
         return paths.filter { !known.contains(key(for: $0)) }
@@ -149,6 +150,21 @@ package struct Project: Sendable {
         guard Memo.confirmations.write(Memo.confirmations.lines + unconfirmedPaths.map(key)) else {
             throw ClientFailure(
                 "cannot save the confirmation; check that you can write to ~/.config/magpie")
+        }
+    }
+
+    /// Adds the user's answer about paths in the home to `magpie.toml`, and confirms those that go.
+    mutating func saveAnswer(sending sent: [String], keeping kept: [String]) {
+        for edit in [
+            ProjectFileEdit(key: "home-path", items: sent), .init(key: "no-home-path", items: kept),
+        ] where !edit.items.isEmpty {
+            for item in edit.items { try? file.add(item, as: edit.key, in: top) }
+            // A run gets this far only with all other paths confirmed.
+            if (try? confirm()) == nil || !edit.save(to: "\(top)/\(ProjectFile.name)") {
+                Output.notice(
+                    "cannot save your answer, so it holds for this run only; add to \(path): \(edit.line)"
+                )
+            }
         }
     }
 

@@ -16,10 +16,19 @@ enum ProjectCode {
     /// The strings in the command's scripts that start with `/`, `~/` or `../`.
     static func paths(inScriptsOf command: [String]) -> [String] {
         let scripts = command.filter { endings.contains(where: $0.hasSuffix) }.prefix(4)
-        let lines = scripts.flatMap {
-            (LocalPath($0).content(sizeBytesMax: 128 << 10) ?? []).split(
-                separator: UInt8(ascii: "\n"))
-        }
+        return scripts.flatMap { script in
+            let folder = LocalPath(LocalPath(script).destination).parent.path
+            // A script in another folder often means a path from there, as Hydra's `../configs`.
+            return paths(in: script).filter {
+                !$0.hasPrefix("../") || folder == LocalPath(".").resolved
+                    || LocalPath($0).type != nil && LocalPath($0, in: folder).type == nil
+            }
+        }.distinct
+    }
+
+    private static func paths(in script: String) -> [String] {
+        let lines = (LocalPath(script).content(sizeBytesMax: 128 << 10) ?? []).split(
+            separator: UInt8(ascii: "\n"))
         return lines.map { $0.prefix { $0 != UInt8(ascii: "#") } }.filter {
             $0.contains(UInt8(ascii: "/"))
         }
@@ -29,7 +38,7 @@ enum ProjectCode {
         }
         .flatMap { $0.split(whereSeparator: " \t\r\"'=(),;<>|&".utf8.contains) }
         .map { String(decoding: $0, as: UTF8.self).replacing("$HOME/", with: "~/") }
-        .filter { ["/", "~/", "../"].contains(where: $0.hasPrefix) }.distinct
+        .filter { ["/", "~/", "../"].contains(where: $0.hasPrefix) }
     }
 
     /// The `names` that the project's code mentions.

@@ -17,11 +17,20 @@ package struct ProjectFile: Sendable {
     /// The absolute paths of the installed folders in the `with` key of `magpie.toml`.
     private(set) var installed: [String] = []
     private(set) var uploads: [PackSource] = []
+    /// The absolute paths in the home that are part of every run.
+    private(set) var homePaths: [String] = []
+    /// Whether the files that a task deletes go at home too.
+    private(set) var deletes = false
+    /// The real paths in the home about which the client no longer asks or warns.
+    private var declined: [String] = []
 
     private static let singles = [
         "cpus", "memory", "gpus", "pids", "disk", "shm-size", "image", "network", "best-effort",
+        "delete",
     ]
-    private static let lists = ["resource", "volume", "env", "with", "upload", "data"]
+    private static let lists = [
+        "resource", "volume", "env", "with", "upload", "data", "home-path", "no-home-path",
+    ]
     private static let sizeBytesMax = 256 << 10
 
     init() {}
@@ -44,6 +53,11 @@ package struct ProjectFile: Sendable {
 
     /// The absolute paths of the installed folders and uploads that are sent besides the project.
     package var paths: [String] { installed + uploads.map(\.path) }
+
+    /// Whether the user has said that an absolute path stays at home.
+    func keepsHome(_ path: String) -> Bool {
+        !declined.isEmpty && declined.contains(where: LocalPath(path).destination.lies)
+    }
 
     func fill(_ spec: inout SpecView) throws {
         let given = spec
@@ -89,7 +103,8 @@ package struct ProjectFile: Sendable {
         }
     }
 
-    private mutating func add(_ text: String, as key: String, in top: String) throws {
+    /// Takes one value of a key.
+    mutating func add(_ text: String, as key: String, in top: String) throws {
         let home = ProcessInfo.processInfo.environment["HOME"] ?? "~"
         let path = text.lies(in: "~") ? home + text.dropFirst() : text
         switch key {
@@ -100,11 +115,13 @@ package struct ProjectFile: Sendable {
                 throw InvalidInput("expected NAME or NAME=VALUE")
             }
             variables.append(text)
-        case "best-effort":
+        case "home-path": homePaths.append(HomePathFinder.joining(path, to: top))
+        case "no-home-path": declined.append(LocalPath(path, in: top).destination)
+        case "best-effort", "delete":
             guard let isOn = Bool(text.lowercased()) else {
                 throw InvalidInput("expected true or false")
             }
-            options[key] = isOn ? [] : nil
+            if key == "delete" { deletes = isOn } else { options[key] = isOn ? [] : nil }
         default:
             options[key, default: []].append(text)
             var trial = SpecView(command: ["true"])

@@ -21,9 +21,6 @@ package struct ProjectSetup {
     /// Whether `magpie.toml` does not exist yet.
     package let isNew: Bool
 
-    /// Experiment trackers' output folders, which new runs neither read nor overwrite.
-    static let trackers = ["wandb", ".neptune", ".cometml-runs", "swanlog"]
-
     /// Finds or plans the project; writes nothing.
     package init() throws {
         let found = try Project.find()
@@ -39,6 +36,8 @@ package struct ProjectSetup {
             # In and below this folder, `client run` sends the project and your exported variables.
             # These lines are its defaults, and the command line outranks them. .magpieignore excludes files.
 
+            # Files that a task deletes go here too, to .magpie/replaced. `client undo` brings them back.
+            delete = true
             # Tasks may connect to other machines, if the nodes allow that.
             \(line(#"network = "outbound""#, if: !workers.isEmpty && workers.allSatisfy { $0.outbound == true }))
             # Tasks also run on nodes that cannot enforce their limits.
@@ -49,6 +48,7 @@ package struct ProjectSetup {
             # gpus = 1
             # image = "python:3.12"
             # env = ["HF_TOKEN", "MODE=batch"]
+            # home-path = ["~/blastdb"]
             # with = ["~/tools"]
             # upload = ["~/tables.csv:data/tables.csv"]
             # data = ["imagenet:data/train"]
@@ -59,8 +59,10 @@ package struct ProjectSetup {
         let old = Files.read(".magpieignore") ?? []
         let lines = (try? TextFile(bytes: old))?.lines.map(\.text) ?? []
         guard
-            let rules = Self.trackers.filter({ name in !lines.contains { $0.contains(name) } })
-                .nonEmpty
+            let rules = KnownTools.trackers.filter({ name, _ in
+                !lines.contains { $0.contains(name) }
+            })
+            .nonEmpty
         else { return }
         guard !old.contains(0) else {
             return Output.notice(
@@ -69,7 +71,7 @@ package struct ProjectSetup {
         }
         let new =
             (old.isEmpty ? [] : [""]) + ["# Trackers' earlier runs stay here; new ones come back."]
-            + rules.map { "\($0)/" }
+            + rules.flatMap(\.rules)
         let end = old.contains(UInt8(ascii: "\r")) ? "\r\n" : "\n"
         try add(new.map { $0 + end }.joined(), to: ".magpieignore", flags: O_APPEND)
     }
@@ -83,7 +85,9 @@ package struct ProjectSetup {
             values.flatMap { ["--\(key)", $0] }.nonEmpty ?? ["--\(key)"]
         }
         return try plan.lines(own: project.file.variables)
-            + Fields.lines(of: [("Defaults", Shell.line(defaults))])
+            + Fields.lines(of: [
+                ("Defaults", Shell.line(defaults + (project.file.deletes ? ["--delete"] : [])))
+            ])
     }
 
     /// Describes the project for programs.

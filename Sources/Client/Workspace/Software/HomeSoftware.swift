@@ -23,8 +23,8 @@ struct HomeSoftware {
 
     /// Inspects the command's programs that `choice` does not already cover.
     ///
-    /// `tool` is a program such as pixi that the task itself runs.
-    init(for choice: SoftwareChoice, tool: String?) {
+    /// `tool` is a program such as pixi that the task itself runs. Programs in `homePaths` go with those.
+    init(for choice: SoftwareChoice, tool: String?, homePaths: [String]) {
         programs = [tool].compactMap { $0 }
         let shell = choice.variables
         guard let home = shell["HOME"].flatMap({ LocalPath($0).resolved }), home != "/" else {
@@ -34,14 +34,14 @@ struct HomeSoftware {
             LocalPath($0).normalized
         }
         let all = (choice.command.programs + choice.command.mentioned).distinct
-        let sent = (choice.folders + [choice.project].compactMap { $0 }).compactMap {
+        let sent = (choice.folders + homePaths + [choice.project].compactMap { $0 }).compactMap {
             LocalPath($0).resolved
         }
         for program in all
         where ![choice.command.uv, choice.python, choice.r?.program].contains(program) {
             let (path, folder) = (LocalPath(program), LocalPath(program).parent)
             if let launcher = KnownTools.launcher(behind: program) {
-                add(launcher, in: home, shell)
+                add(launcher, behind: path, in: home, shell)
             }
             guard searchPath.contains(folder.path), folder.name != "shims",
                 let real = path.resolved, real.lies(in: home),
@@ -78,11 +78,18 @@ struct HomeSoftware {
     }
 
     private mutating func add(
-        _ launcher: KnownTools.Launcher, in home: String, _ shell: [String: String]
+        _ launcher: KnownTools.Launcher, behind program: LocalPath, in home: String,
+        _ shell: [String: String]
     ) {
+        let own = launcher.installation.map {
+            "\(LocalPath(program.destination).parent.parent.path)/\($0)"
+        }
+        if own.allSatisfy({ Files.exists($0) && !settings.contains($0) }) { settings += own }
         for (variable, usual, entries) in launcher.folders {
-            let moved = shell[variable].flatMap { LocalPath($0).resolved }
-            variables[variable] = moved
+            // Julia's variable is a list, in which an empty item stands for its own folders.
+            let items = shell[variable]?.fields(separatedBy: ":") ?? []
+            let moved = items.first?.nonEmpty.flatMap { LocalPath($0).resolved }
+            variables[variable] = moved.map { ([$0] + items.dropFirst()).joined(separator: ":") }
             let paths = entries.map { "\(moved ?? "\(home)/\(usual)")/\($0)" }
             settings += paths.filter { Files.exists($0) && !settings.contains($0) }
         }

@@ -311,17 +311,21 @@ package struct LeftBehind: Sendable {
     private func missedModel(in output: String) -> CachedModel? {
         let lower = output.lowercased()
         guard hasFiles,
-            ["huggingface", "torch/hub", "download.pytorch.org"].contains(where: lower.contains),
+            ["huggingface", "on the hub", "torch/hub", "download.pytorch.org"].contains(
+                where: lower.contains),
             ["cache", "offline", "download", "connect"].contains(where: lower.contains)
         else { return nil }
-        let unsent = CachedModel.all(variables).filter {
+        let unsent = CachedModel.all(variables).filter { $0.store != "huggingface" }.filter {
             LocalPath($0.path).resolved.map {
                 plan.software?.sends($0) != true && !$0.lies(in: top)
             } == true
         }
         // If the error mentions no model, guess only when the cache has a single entry.
         guard
-            let model = unsent.first(where: { output.contains($0.names[0]) })
+            let model = CachedModel.named(in: output, among: unsent).first(where: {
+                $0.store.hasSuffix("datasets")
+            })
+                ?? unsent.first(where: { output.contains($0.names[0]) })
                 ?? (unsent.count == 1 && lower.contains("huggingface")
                     && unsent[0].store.hasPrefix("huggingface") ? unsent[0] : nil)
         else { return nil }

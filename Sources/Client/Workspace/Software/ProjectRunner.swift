@@ -1,5 +1,6 @@
 import Console
 import ControlAPI
+import Foundation
 import OperatingSystem
 
 /// A command such as `poetry run python train.py`, in which a tool (`poetry run`) only activates an
@@ -13,7 +14,6 @@ struct ProjectRunner {
     let variables: [String: String]
     /// The `KEY=VALUE` variables that a tool such as Poetry added or changed, except `ownNames`.
     let settings: [String]
-    let notice: String?
     /// The tool and its environment, if the command is one of pixi's tasks, which only pixi can run.
     private(set) var task: (tool: String, environment: String)?
 
@@ -49,8 +49,17 @@ struct ProjectRunner {
         }
         guard start < words.count else { return nil }
         let prefix = words[..<start].map(Shell.quoted).joined(separator: " ")
+        var options = Array(words[2..<start])
+        let owners =
+            runsTasks ? Self.environments(withTask: words[start], of: tool, options, shell) : []
+        // pixi runs a task in the only environment that has it.
+        if owners.count == 1,
+            !options.contains(where: { $0.hasPrefix("-e") || $0.hasPrefix("--environment") })
+        {
+            options += ["--environment", owners[0]]
+        }
         let run = try? ProgramResult(
-            running: [tool] + words[1..<start] + ["/usr/bin/env", "-0"], environment: shell)
+            running: [tool, "run"] + options + ["/usr/bin/env", "-0"], environment: shell)
         guard let run, run.code == 0 else {
             throw ClientFailure(
                 run: "\(prefix) fails on this machine: \(run?.errors.last ?? "no message"); to "
@@ -59,10 +68,8 @@ struct ProjectRunner {
         let pairs = run.output.split(separator: 0)
             .compactMap { String(validating: $0, as: UTF8.self)?.keyAndValue }
         variables = Dictionary(pairs.map { ($0.key, $0.value) }) { $1 }
-        if runsTasks, let environment = variables["CONDA_PREFIX"],
-            Self.isTask(words[start], of: tool, shell)
-        {
-            (command, task, notice) = (["pixi"] + words.dropFirst(), (tool, environment), nil)
+        if !owners.isEmpty, let environment = variables["CONDA_PREFIX"] {
+            (command, task) = (["pixi"] + words.dropFirst(), (tool, environment))
             // Keep pixi from installing: it already did so here, and the node may have no network.
             settings = ["PIXI_FROZEN=true", "PIXI_NO_INSTALL=true"]
             return
@@ -75,16 +82,27 @@ struct ProjectRunner {
         }
         settings = variables.filter { shell[$0.key] != $0.value && !Self.ownNames.contains($0.key) }
             .map { "\($0.key)=\($0.value)" }.sorted()
-        notice = "the task gets the environment of \(prefix), and runs the command without it"
     }
 
-    private static func isTask(_ name: String, of tool: String, _ shell: [String: String]) -> Bool {
+    /// The names of pixi's environments that have a task.
+    private static func environments(
+        withTask name: String, of tool: String, _ options: [String], _ shell: [String: String]
+    ) -> [String] {
+        struct Environment: Decodable {
+            let name: String
+            let tasks: [String]
+        }
+        struct Info: Decodable { let environmentsInfo: [Environment] }
+        let manifest = options.drop { !$0.hasPrefix("--manifest-path") && $0 != "-m" }
+        let words =
+            [tool, "info", "--json"]
+            + manifest.prefix(manifest.first?.contains("=") == true ? 1 : 2)
         guard LocalPath(tool).name == "pixi",
-            let run = try? ProgramResult(
-                running: [tool, "task", "list", "--machine-readable"], environment: shell)
-        else { return false }
-        let text =
-            String(decoding: run.output, as: UTF8.self) + " " + run.errors.joined(separator: " ")
-        return text.split(whereSeparator: \.isWhitespace).contains(name[...])
+            let run = try? ProgramResult(running: words, environment: shell)
+        else { return [] }
+        let decoder = JSONDecoder()
+        decoder.keyDecodingStrategy = .convertFromSnakeCase
+        let all = try? decoder.decode(Info.self, from: Data(run.output)).environmentsInfo
+        return (all ?? []).filter { $0.tasks.contains(name) }.map(\.name)
     }
 }

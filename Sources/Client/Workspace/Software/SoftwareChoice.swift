@@ -87,7 +87,9 @@ package struct SoftwareChoice {
             chooseForCommand(sendsEnvironment: files.here && own == nil)
             if files.here { chooseForScripts() }
             for environment in conda?.environments ?? [] { add(environment) }
-            if files.project != nil { fromHome = HomeSoftware(for: self, tool: tool) }
+            if files.project != nil {
+                fromHome = HomeSoftware(for: self, tool: tool, homePaths: files.homePaths)
+            }
             folders += fromHome?.prefixes.distinct ?? []
             binaries += fromHome?.programs.prefix(Self.binaryCountMax) ?? []
         }

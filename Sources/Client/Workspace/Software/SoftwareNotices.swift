@@ -12,6 +12,8 @@ struct SoftwareNotices {
     let folder: String
     /// Whether the task has the folders of the project on its `PATH`.
     let isProject: Bool
+    /// The named paths in the home, whose programs go with them.
+    var homePaths: [String] = []
 
     /// The options that `uv run` and `uv sync` share, and that decide what is installed.
     private static let uvFlags: Set = [
@@ -42,7 +44,7 @@ struct SoftwareNotices {
                 let real = path.resolved, !SoftwareLayout(project: nil).isSystem(real),
                 plan?.sends(real) != true, plan?.sends(program) != true,
                 !(isProject && choice.project.map(real.lies) == true),
-                PythonEnvironment(holding: program) == nil
+                !homePaths.contains(where: program.lies), PythonEnvironment(holding: program) == nil
             else { continue }
             let bin = LocalPath(real).parent
             let home = choice.variables["HOME"].flatMap { LocalPath($0).resolved } ?? "/"

@@ -14,6 +14,8 @@ package struct FileOptions {
 
     /// The absolute paths in the user's home that were given to `--home-path` or `--checkpoint`.
     package var homePaths: [String] = []
+    /// Whether the project's `delete` is off, as by `--no-delete`.
+    package var noDelete = false
     /// The flag `--follow`.
     package var follows = false
     /// The value of `--apart`.
@@ -56,6 +58,10 @@ package struct FileOptions {
                 run: "--clear-cache: only a project has a cache on the nodes; see 'client init'")
         }
         try checkReturn(of: spec)
+        guard !noDelete || spec.delete != true else {
+            throw ClientFailure(
+                run: "--delete cannot be combined with --no-delete; omit one of them")
+        }
         guard here || spec.delete != true else {
             throw ClientFailure(run: "--delete applies to the folder that --here sends; add --here")
         }

@@ -18,6 +18,7 @@ package struct RunPlan {
     private var arguments: ArgumentPaths?
     /// What a project's run uploads from the user's home; `nil` if the cluster is too old for that.
     private var home: HomePlan?
+    private var offers: HomeOffers?
     /// The notices to print.
     package private(set) var notices: [String] = []
     /// The lines that are shown only once for each project.
@@ -58,14 +59,15 @@ package struct RunPlan {
                 runner.command, runner.variables, runner.settings, runner.task?.tool
             )
             files.with += [runner.task?.environment].compactMap { $0 }
-            notices += [runner.notice].compactMap { $0 }
         }
         var choice = try SoftwareChoice(files, for: spec, in: real, variables: shell, tool: tool)
         if isAtHome, let project = files.project, let user = UserHome(shell) {
             home = HomePlan(
                 of: project, in: user,
                 words: ArgumentPaths.parts(of: spec.command) + Self.values(of: given))
-            if !files.withoutEnv { notices += [home?.chooseModels(shell)].compactMap { $0 } }
+            if !files.withoutEnv {
+                notices += [home?.chooseModels(shell, for: given)].compactMap { $0 }
+            }
             choice.models = home?.models.parts(in: user) ?? []
         }
         var software = try Self.software(for: choice, spec.command, isNamed: files.namesSoftware)
@@ -95,7 +97,8 @@ package struct RunPlan {
             }
             if !hasOwnRoot, !files.withoutEnv {
                 notices += SoftwareNotices(
-                    choice: choice, plan: software, folder: real, isProject: files.project != nil
+                    choice: choice, plan: software, folder: real, isProject: files.project != nil,
+                    homePaths: files.homePaths
                 ).lines(for: spec.command)
             }
         }
@@ -103,7 +106,30 @@ package struct RunPlan {
         (self.spec, self.notices) = (spec, notices + (software?.warnings ?? []) + uploads.notices)
         try await finish(
             files, given: given, shell, software, choosesVariables: choosesVariables,
-            hasPython: hasOwnRoot || choice.python != nil, age: age, cluster)
+            hasPython: choice.python != nil, age: age, cluster)
+        offers = offers(beside: choice, shell)
+    }
+
+    /// Asks on a terminal about what the run would lack of the home; returns `files` with the answer.
+    package func askAboutHome(_ files: FileOptions) -> FileOptions? {
+        guard HomeQuestion.isPossible, let all = offers?.all.nonEmpty else { return nil }
+        return HomeQuestion(offers: all).ask(for: files)
+    }
+
+    private func offers(beside choice: SoftwareChoice, _ shell: [String: String]) -> HomeOffers? {
+        guard let home, let visible = arguments?.visible, spec.image == nil, spec.rootfs == nil
+        else { return nil }
+        // A program that is sent alone would go with the folder around it.
+        let alone = (choice.fromHome?.programs ?? []).compactMap { LocalPath($0).parent.resolved }
+        let taken = (uploads.software?.places ?? []).filter { !alone.contains($0) }
+        return HomeOffers(
+            finder: HomePathFinder(home: home.home, visible: visible, taken: taken), plan: uploads,
+            shell: shell,
+            variables: (variables?.staying ?? []).filter { [.path, .partly].contains($0.cause) }
+                .map(\.name),
+            programs: (choice.command.programs + choice.command.mentioned).compactMap {
+                LocalPath($0).name
+            })
     }
 
     /// Completes the plan with facts about the nodes.
@@ -158,6 +184,7 @@ package struct RunPlan {
         if age == nil {
             (spec.atHome, spec.homeLink) = (true, home?.home.link)
             spec.homePaths = home?.paths.all.map(\.name).nonEmpty
+            if project.file.deletes, !files.noDelete, files.apart == nil { spec.delete = true }
             let generation = HomeRecords()?.cacheGeneration(
                 of: project, isCleared: files.clearsCache)
             if home != nil, !files.noCache { spec.cacheGeneration = generation ?? 0 }
@@ -224,10 +251,12 @@ package struct RunPlan {
         )
         let names = (environment + (spec.grid ?? [])).compactMap { $0.keyAndValue?.key }
         var exported = ExportedVariables(
-            of: shell, except: Set(names), visible, hasOwnRoot: hasOwnRoot)
+            of: shell, except: Set(names), visible, hasOwnRoot: hasOwnRoot, home: home?.home)
         exported.homeOption = leftBehind.homeOption
+        let set = names + exported.settings.compactMap { $0.keyAndValue?.key }
+        let defaults = (home?.settings ?? []).filter { !set.contains($0.keyAndValue?.key ?? "") }
         // Keep exported variables out of `localVariables`, whose values are displayed.
-        self.spec.environment = (exported.settings + environment).nonEmpty
+        self.spec.environment = (exported.settings + defaults + environment).nonEmpty
         (self.variables, leftBehind.exported) = (exported, exported)
         arguments = ArgumentPaths(
             visible: visible, plan: uploads, home: shell["HOME"],
@@ -248,7 +277,7 @@ package struct RunPlan {
             home == nil && !outside.isEmpty
                 || !Memo.advice.add([uploads.project?.key(for: $0) ?? $0]).isEmpty
         }
-        return first + [home?.modelNotice].compactMap { $0 } + (staying ?? [])
+        return first + [offers?.toolNotice].compactMap { $0 } + (staying ?? [])
             + outside
     }
 
@@ -279,20 +308,18 @@ package struct RunPlan {
         }
         let report = try UploadReport(of: uploads)
         var fields: [Fields.Field] = [("Command", Shell.line(uploads.command))] + report.fields
-        let isLost = UploadNotices(for: spec, beside: uploads.software).isLost
+        let isLost = UploadNotices(for: spec, beside: uploads.software, in: uploads.project).isLost
         let links = uploads.project == nil ? [] : report.sizes.looseLinks.filter(isLost)
         for link in links.prefix(Self.linksShownMax) {
             fields.append(("Stays", "what the link \(link.path) leads to: \(link.target)"))
         }
         if !links.isEmpty {
-            let list = links.prefix(Self.linksShownMax).map {
-                "\"\("\($0.path)".replacing("\\", with: "\\\\").replacing("\"", with: "\\\""))\""
-            }
+            let list = links.prefix(Self.linksShownMax).map { "\($0.path)" }
             let more = links.count > list.count ? "  # and \(links.count - list.count) more" : ""
             fields.append(
                 (
                     "To send",
-                    "add to \(ProjectFile.name): upload = [\(list.joined(separator: ", "))]\(more)"
+                    "add to \(ProjectFile.name): upload = [\(ProjectFileEdit.list(list))]\(more)"
                 ))
         }
         for folder in uploads.software?.folders ?? [] {

@@ -13,6 +13,7 @@ struct UploadNotices: Sendable {
     private let providedFolders: [[String]]
     /// The real paths of the installed folders that are sent.
     private let installed: [String]
+    private let inHome: [String]
     private let project: Project?
 
     private static let linkCountMax = 3
@@ -26,7 +27,7 @@ struct UploadNotices: Sendable {
     init(for spec: SpecView, beside software: SoftwarePlan? = nil, in project: Project? = nil) {
         self.project = project
         let volumes = (spec.volumes ?? []).compactMap { try? Quantities.volume($0).target }
-        let inHome: [String] = [spec.localHome, spec.homeLink].compactMap { $0 }.flatMap { home in
+        inHome = [spec.localHome, spec.homeLink].compactMap { $0 }.flatMap { home in
             (spec.homePaths ?? []).map { "\(home)/\($0)" }
         }
         providedFolders = (Self.systemFolders + volumes + inHome + DataPaths.all(of: spec)).map {
@@ -113,6 +114,14 @@ struct UploadNotices: Sendable {
 
     func isLost(_ link: LooseLink) -> Bool {
         let place = "\(TaskFiles.directory)/\(link.path.parent)"
+        // From the project's own path, a relative link reaches the home too.
+        if let project,
+            case let end = HomePathFinder.joining(
+                link.target, to: "\(project.top)/\(link.path.parent)"),
+            project.file.keepsHome(end) || inHome.contains(where: end.lies)
+        {
+            return false
+        }
         let names = LocalPath(LocalPath(link.target, in: place).path).names.reduce(into: [String]())
         {
             if $1 == ".." { _ = $0.popLast() } else { $0.append($1) }

@@ -164,6 +164,9 @@ package struct UploadPlan: Sendable {
         }
     }
 
+    /// Whether the task gets a symlink at this path in `/work`.
+    func hasLink(at name: String) -> Bool { (try? occupant(of: TreePath(name))) == .link }
+
     /// Maps each path that is not uploaded to its outermost unsent ancestor folder, or to itself if
     /// all its ancestors are sent.
     func unsentTops(of paths: [TreePath]) -> [TreePath] {

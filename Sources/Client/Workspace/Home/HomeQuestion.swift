@@ -1,0 +1,53 @@
+import Console
+import ControlAPI
+import Glibc
+import OperatingSystem
+
+/// Asks once whether paths in the home go with a project's runs, and saves either answer.
+struct HomeQuestion {
+    let offers: [HomeOffer]
+
+    /// How often the question is put, if the answers are not understood.
+    private static let tryCountMax = 3
+
+    /// Whether a person can answer: the client is in the foreground of a terminal, and reads from it.
+    static var isPossible: Bool { [0, 2].allSatisfy { tcgetpgrp($0) == getpgrp() } }
+
+    /// The lines of the question.
+    var lines: [String] {
+        let items = offers.map { "\($0.cause) \($0.path) (\($0.size))" }
+        guard items.count > 1 else {
+            return ["\(items[0]). Send it with this project's runs? [Y/n] "]
+        }
+        return items.enumerated().map { "  \($0 + 1). \($1)" } + [
+            "Send these with this project's runs? [Y/n, or numbers] "
+        ]
+    }
+
+    /// The indices of the offers that an answer accepts; `nil` if it is no answer.
+    func accepted(by answer: String) -> Set<Int>? {
+        let words = answer.lowercased().split { $0.isWhitespace || $0 == "," }
+        if [[], ["y"], ["yes"]].contains(words) { return Set(offers.indices) }
+        if [["n"], ["no"]].contains(words) { return [] }
+        let indices = words.compactMap { word in offers.indices.first { "\($0 + 1)" == word } }
+        return indices.count == words.count ? Set(indices) : nil
+    }
+
+    /// Asks, and returns `files` with the answer; `nil` if none came.
+    func ask(for given: FileOptions) -> FileOptions? {
+        lines.dropLast().forEach(Output.error)
+        for _ in 0..<Self.tryCountMax {
+            Output.write(TerminalText.escaped(lines.last ?? "").utf8, to: 2)
+            guard let answer = readLine() else { break }
+            guard let indices = accepted(by: answer) else { continue }
+            var files = given
+            let sent = indices.sorted().map { offers[$0].path }
+            files.project?.saveAnswer(
+                sending: sent, keeping: offers.map(\.path).filter { !sent.contains($0) })
+            files.homePaths = (files.homePaths + (files.project?.file.homePaths ?? [])).distinct
+            return files
+        }
+        Output.error("")
+        return nil
+    }
+}
