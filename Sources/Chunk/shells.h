@@ -1,4 +1,4 @@
-// Passes a stop signal through shells and make, which would die of it and leave their children unwarned.
+// Passes a stop signal through shells and wrappers, which would die of it and leave their children unwarned.
 #pragma once
 #include <stdbool.h>
 #include <stdint.h>
