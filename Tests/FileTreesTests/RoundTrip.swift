@@ -81,7 +81,7 @@ final class RoundTrip {
             case .withdrawn(let path, _): lines.append("withdrawn \(path)")
             case .companions(let others, let path, _): lines.append("moved \(others) with \(path)")
             case .unfollowed(let path, _): lines.append("unfollowed \(path)")
-            case .outdated(let path): lines.append("outdated \(path)")
+            case .outdated(let path, _): lines.append("outdated \(path)")
             case .unkept(let path, _): lines.append("unkept \(path)")
             case .backdated: lines.append("backdated")
             case .partial(let path): lines.append("partial \(path)")

@@ -13,12 +13,13 @@ package final class ChangeJournal {
     var reclaimed: Set<FileStatus> = []
     /// The fingerprints of the files that a rank or chunk has found in place, and so left untouched.
     var confirmed: Set<UInt64> = []
+    let backups = ReplacedFiles()
 
     private let folder: JournalFolder?
     private let header: JournalHeader
-    private let backups = ReplacedFiles()
     private let versions: KeptVersions?
     private var log: JournalLog
+    private var hasMadeRoom = false
     /// The folder of the latest change, and its real path.
     private var latest: (folder: Descriptor, path: TreePath)?
 
@@ -71,7 +72,12 @@ package final class ChangeJournal {
 
     /// Removes kept versions from a full disk; `false` if it has none.
     package func makeRoom(in destination: String) -> Bool {
-        versions?.makeRoom(in: destination) ?? false
+        guard versions?.makeRoom(in: destination) == true else { return false }
+        if !hasMadeRoom {
+            note(.unkept("large files of earlier downloads", cause: "the disk was full"))
+        }
+        hasMadeRoom = true
+        return true
     }
 
     // MARK: Changes

@@ -13,7 +13,10 @@ final class KeptVersions {
     private var subjects: [String: String] = [:]
     private var addedBytes: UInt64 = 0
     private var copiedBytes: UInt64 = 0
+    private var homeCount = 0
 
+    /// How many small files of another file system are copied to where `git clean` cannot remove them.
+    private static let homeCountMax = 100
     /// How much a download copies where hard links do not work.
     static let copiedSizeBytesMax: UInt64 = 256 << 20
 
@@ -26,7 +29,15 @@ final class KeptVersions {
         let device = UInt64(file.folder.file.rawStatus?.st_dev ?? 0)
         var slot = try slot(for: status, in: others[device] ?? ownStore)
         var isKept = file.link(to: slot.file)
-        if !isKept, errno == EXDEV, others[device] == nil {
+        let isAcross = !isKept && errno == EXDEV
+        if isAcross || others[device] != nil, status.sizeBytes < VersionStore.largeSizeBytes,
+            homeCount < Self.homeCountMax,
+            let own = try? self.slot(for: status, in: ownStore),
+            (try? file.copy(to: own.file)) != nil
+        {
+            if isKept { try? slot.file.remove() }
+            (slot, isKept, homeCount) = (own, true, homeCount + 1)
+        } else if isAcross, others[device] == nil {
             let isInRoot = Files.target(root).map { UInt64($0.st_dev) } == device
             others[device] =
                 folder.addStore(in: isInRoot ? root : file.folder.localPath) ?? ownStore

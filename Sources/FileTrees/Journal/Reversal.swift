@@ -71,6 +71,11 @@ extension JournalEntry {
     var hasOldVersion: Bool {
         guard let before, before.kind != .folder else { return true }
         guard let oldFile, oldFile.status?.kind == before.kind else { return false }
-        return checksum == nil || (try? oldFile.checksum(sizeBytes: before.sizeBytes)) == checksum
+        // The user may have written to the kept version through another hard link.
+        guard checksum != nil else {
+            return isAltered || before.kind != .file || version == .inPlace
+                || before.isSameVersion(as: oldFile.status)
+        }
+        return (try? oldFile.checksum(sizeBytes: before.sizeBytes)) == checksum
     }
 }

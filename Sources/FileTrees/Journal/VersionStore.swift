@@ -67,15 +67,17 @@ struct VersionStore {
         Self.surplus(of: units, ages: ages, freeBytes: freeBytes).forEach(remove)
     }
 
-    /// Frees at least half of the store, the largest versions first; `false` if it is empty.
+    /// Frees at least half of the store, the largest versions first; `false` if only tiny ones are left.
     func makeRoom() -> Bool {
-        let all = units.sorted { $0.sizeBytes > $1.sizeBytes }
+        let all = units.filter { $0.sizeBytes >= Self.largeSizeBytes }.sorted {
+            $0.sizeBytes > $1.sizeBytes
+        }
         var dueBytes = all.reduce(0) { $0 + $1.sizeBytes } / 2 + 1
         for unit in all where dueBytes > 0 {
             remove(unit)
             dueBytes = dueBytes.less(unit.sizeBytes)
         }
-        return Files.names(in: path).count < all.count
+        return all.contains { !Files.exists("\(path)/\($0.name)") }
     }
 
     func removeVersions(of journal: String) {

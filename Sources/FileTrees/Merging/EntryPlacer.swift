@@ -87,6 +87,13 @@ final class EntryPlacer {
         )
         var facts = facts(about: local)
         facts.isWritten = isResult(entry)
+        if facts.origin == .ancestor, let (tasks, folders) = options.lineage.resumed,
+            !folders.contains(where: { $0.contains(entry.path) }),
+            options.origins.wasDownloaded(local, from: tasks)
+        {
+            facts.origin = .otherAttempt
+            return facts
+        }
         guard facts.hasChanged, facts.origin != .thisAttempt, facts.origin != .ancestor else {
             return facts
         }
@@ -172,7 +179,16 @@ final class EntryPlacer {
         case .stay where facts.isEqual:
             result.identicalCount += 1
             if isFree, facts.isWritten { try adopt(local, for: incoming) }
-        case .stay: if facts.isWritten { options.note(.outdated(target.path)) }
+        case .stay where facts.isWritten:
+            // The later step may have seen the version of another parent or member instead.
+            try complete(incoming)
+            let own = LocalFile(
+                new.name.text.dropLast().map { UInt8(truncatingIfNeeded: $0) }, in: new.folder)
+            let (backup, folder) = try journal.backups.keep(
+                own, at: destination.backup(of: new.entry.path))
+            options.unsynced?.add(backup.name, in: backup.folder.file)
+            options.note(.outdated(target.path, keptIn: folder))
+        case .stay: break
         case .saveBeside: try placeBeside(incoming, .changedLocally)
         case let action:
             try overwrite(local, facts, with: incoming, backsUp: action == .backUpAndWrite)

@@ -32,7 +32,9 @@ package final class FolderComparison {
     /// Whether the whole folder was sent (except ignored files), and the upload is on record.
     private let isWhole: Bool
     private let deletes: Bool
-    private let startNanoseconds: Int64
+    private let lineage: Lineage
+    private var startNanoseconds: Int64 { lineage.submittedNanoseconds ?? .min }
+    private var writers = LocalWriters()
     private lazy var sentFolders = origins.sentFolders
     private var deleted: Set<TreePath> = []
     /// The hashes of the paths that the task has made or changed, and of the folders above them.
@@ -54,13 +56,13 @@ package final class FolderComparison {
     ///   - downloads: Its patterns, if it has any; what they do not match is not compared.
     ///   - isWhole: Whether all of the folder was sent, but for what is ignored.
     ///   - deletes: Whether deleted files move to `.magpie/replaced`, if they are as they were sent.
-    ///   - nanoseconds: When the run began, since 1970.
+    ///   - lineage: The run, and its parents.
     package init(
         of folder: String, _ origins: FileOrigins, _ journal: ChangeJournal,
         downloads: DownloadGlobs?, isWhole: Bool,
-        deletes: Bool, since nanoseconds: Int64
+        deletes: Bool, lineage: Lineage
     ) {
-        (self.deletes, self.journal, startNanoseconds) = (deletes, journal, nanoseconds)
+        (self.deletes, self.journal, self.lineage) = (deletes, journal, lineage)
         (self.folder, self.origins, self.downloads) = (folder, origins, downloads)
         self.isWhole = isWhole && origins.knowsUpload
     }
@@ -146,8 +148,11 @@ package final class FolderComparison {
         else { return [] }
         let isWritten = written.contains(path.stableHash)
         guard status.kind == .folder else {
-            guard !isWritten, !belongsToStayingFile(path, in: parent) else { return [] }
+            guard !isWritten, !origins.isFromStep(after: lineage.task, status),
+                !belongsToStayingFile(path, in: parent)
+            else { return [] }
             guard deletes, wasSent(status), !isSetNeeded(around: path, in: parent),
+                !writers.hold(LocalFile(path.name, in: parent)),
                 let place = try journal.remove(
                     LocalFile(path.name, in: parent), being: status,
                     to: .init(folder: folder, names: path.names)
@@ -204,7 +209,7 @@ package final class FolderComparison {
         var movedLink = movedFiles[status.inode]
         movedLink?.changedNanoseconds = status.changedNanoseconds
         return movedLink == status || origins.wasSent(status)
-            || origins.wasDownloaded(status, by: FileOrigins.uploadAuthor)
+            || origins.wasDownloaded(status, from: lineage.ancestors + [FileOrigins.uploadAuthor])
     }
 
     private func isCovered(_ path: TreePath, isFolder: Bool) -> Bool {

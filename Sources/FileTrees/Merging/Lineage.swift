@@ -12,6 +12,10 @@ package struct Lineage {
     package var schedule: (id: String, nanoseconds: Int64)?
     /// The Unix time of the first submission; with `nil`, every local file counts as changed since.
     package var submittedNanoseconds: Int64?
+    /// The Unix time of the oldest parent's submission; its files may have hidden any later upload.
+    package var parentNanoseconds: Int64?
+    /// The tasks that this one resumes, and the checkpoint folders: all that it has seen of their files.
+    package var resumed: (tasks: [String], folders: [TreePath])?
 
     package init(author: String) { self.author = author }
 

@@ -18,8 +18,9 @@ extension MergeOptions {
         {
             origin = .download
         }
+        let mayBeHidden = lineage.parentNanoseconds.map { !local.isUnchanged(since: $0) } ?? false
         return MergeRule.Facts(
-            origin: origin, hasChanged: !isUnchanged, isProtected: protectsAll,
+            origin: origin, hasChanged: !isUnchanged, isProtected: protectsAll || mayBeHidden,
             isForced: force || isForced)
     }
 

@@ -121,8 +121,8 @@ package enum MergeNote: Hashable, Sendable {
     case withdrawn(String, keptIn: String)
     /// A local file's old version is not, or no longer, kept for `undo`.
     case unkept(String, cause: String)
-    /// A local file was kept, because it came from a later task that used this task's outputs.
-    case outdated(String)
+    /// A local file stays, because a later step wrote it; this task's version is in `keptIn`.
+    case outdated(String, keptIn: String)
     /// The tree's entries at this path were skipped, to protect a local folder such as a venv.
     case untouched(String, LocalOnlyFolder, TreePath)
     /// The tree's entry was not written, because its path goes through a local symlink that points

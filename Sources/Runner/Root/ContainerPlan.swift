@@ -52,7 +52,7 @@ struct ContainerPlan {
             try ContainerPlan.mountWork(source, in: &tree)
         }
         if let work { try home.mount(for: spec, work: work, in: &tree) }
-        self.spec = home.relocating(spec)
+        self.spec = work == nil ? spec : home.relocating(spec)
         if staged != nil, let installed = spec.software, let work {
             try software.addLinks(of: installed, to: &tree, work: work.target)
         }

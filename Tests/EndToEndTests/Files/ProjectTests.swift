@@ -82,7 +82,7 @@ struct ProjectTests {
             [ "$(client run sh list.sh)" = 'wandb build src' ]
             [ "$(client run ls build)" = CMakeCache.txt ]
             client run --dry-run true >"$OWN/errors"
-            said 'Stays: +wandb/old .*magpieignore'; said 'Stays: +build '
+            said 'Stays: +wandb .*magpieignore'; said 'Stays: +build '
             echo 'mkdir wandb/$1; echo $1 >wandb/last' >log.sh
             for run in 1 2; do exits 0 client run sh log.sh $run; quiet; done
             [ "$(ls wandb | xargs)" = '1 2 last old' ]

@@ -10,12 +10,13 @@ struct UndoTripTests {
     private static let undoing = [
         "takes_a_run_back", "takes_back_deletions_and_sweeps",
         "finishes_what_a_dead_follower_began",
-        "fetches_a_schedule_quietly", "survives_git_and_moves",
+        "fetches_a_schedule_quietly", "survives_git_and_moves", "remembers_to_keep_members_apart",
     ]
     private static let mistakes = [
         "spares_later_rows_in_a_retry", "keeps_other_runs_files", "keeps_rights",
         "leaves_an_input_deleted",
         "keeps_run_folders_whole", "spares_a_file_that_is_being_written",
+        "keeps_what_a_step_has_not_seen",
     ]
 
     @Test(.needs("setfacl"), arguments: [undoing, mistakes])

@@ -103,7 +103,7 @@ struct FolderChecker {
             let isNewer = earlierSteps[name] ?? 0 > run.submitted
             try require(
                 isForced || !isNewer, "\(name) was replaced, though it is newer than the run")
-            if isNewer || name.isInHome || name.hasPrefix("runs/")
+            if isNewer || run.hidden.contains(old.text) || name.isInHome || name.hasPrefix("runs/")
                 || old.mode == 0o444 && author == nil
             {
                 try require(isBackedUp, "\(name) has no backup")
@@ -119,14 +119,17 @@ struct FolderChecker {
             let author = old.flatMap { authors[$0.text] }
             let isOutdated = author.map { descendants.contains($0.run) } == true
             try require(
-                texts.contains(file.text) || isOutdated, "the result \(file.text) has not come")
+                texts.contains(file.text) || isOutdated && now.backups.contains(file.text),
+                "the result \(file.text) has not come")
             guard !isApart, run.outputs.count == 1, cacheLoss < run.submitted else { continue }
             guard let old else {
                 try require(now.files[name]?.text == file.text, "\(name) was not written")
                 continue
             }
             let changed = earlierSteps[name] ?? 0
-            let isSent = changed < run.submitted && !name.isInHome && old.mode != 0o444
+            let isSent =
+                changed < min(run.submitted, run.parentSubmitted) && !name.isInHome
+                && old.mode != 0o444
             let isSuperseded =
                 author.map { run.ancestors.contains($0.run) } == true && changed > cacheLoss
             guard hasStayed(old, at: name), isSent || isSuperseded, !isDisturbed(name) else {
@@ -138,7 +141,8 @@ struct FolderChecker {
                 "\(name) has a needless backup")
         }
         guard !isApart else { return }
-        for (name, file) in now.files {
+        // Under `runs`, another task may have passed on an unfinished file as its input.
+        for (name, file) in now.files where !name.hasPrefix("runs/") {
             if let author = authors[file.text], author.run == run.id, author.isInterim {
                 try require(!hasStayed(file, at: name), "the unfinished \(name) has stayed")
             }

@@ -27,6 +27,10 @@ struct ModelRun {
     /// The runs that it continues: parents, retried tasks and earlier runs of its schedule.
     var ancestors: Set<String> = []
     var deleted: Set<String> = []
+    /// The number of the step that submitted its oldest parent.
+    var parentSubmitted = Int.max
+    /// The uploaded texts that a parent's files have hidden from it.
+    var hidden: Set<String> = []
 
     var id: String { view.id }
     var name: String { view.name ?? "" }

@@ -212,9 +212,18 @@ final class UserDay {
                 let step = runs.first(where: { $0.id == dependency.task })
             else { continue }
             for (name, file) in step.outputs[0] where top.contains(try TreePath(name)) {
+                if top.isRoot, let own = checker.now.files[name],
+                    own.text != step.inputs[name]?.text, checker.authors[own.text] == nil,
+                    step.view.spec?.dependencies == nil, step.ancestors.isEmpty,
+                    step.view.schedule == nil
+                {
+                    run.hidden.insert(own.text)
+                }
                 run.inputs[name] = file
             }
-            if top.isRoot { run.ancestors.insert(step.id) }
+            guard top.isRoot else { continue }
+            run.ancestors.insert(step.id)
+            run.parentSubmitted = min(run.parentSubmitted, step.submitted)
         }
         for (name, file) in parent.outputs[0] where run.inputs[name]?.text != file.text {
             let shown = HomeTargets.shown(try TreePath(name))

@@ -217,7 +217,7 @@ struct CopyCommand: AsyncParsableCommand {
                 try await TaskCopy(of: task, path: path, node)
             }
         (copy.force, copy.from, copy.attempt, copy.rank) = (force, from, attempt, rank.number)
-        (copy.follows, copy.isInputs, copy.isApart) = (follow, inputs, apart != nil)
+        (copy.follows, copy.isInputs, copy.isApart) = (follow, inputs, apart != nil || copy.isApart)
         copy.isOneOfSeveral = selector.isGiven
         try await copy.run()
     }

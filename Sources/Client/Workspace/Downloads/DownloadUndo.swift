@@ -105,6 +105,11 @@ package struct DownloadUndo {
         for verb in ["restored", "removed"] where counts[verb, default: 0] > Self.listedCountMax {
             lines.append("  \(verb) \(counts[verb, default: 0] - Self.listedCountMax) more")
         }
+        if !header.task.isEmpty, undo.outcomes.contains(where: { $0.outcome == .expired }) {
+            lines.append(
+                "The nodes may still have what you sent; to get it, run: client cp --inputs \(header.task): FOLDER"
+            )
+        }
         if counts.isEmpty {
             lines.append(
                 "  it has changed no content, and at most modes and times; the next 'client undo' takes an earlier download"

@@ -45,7 +45,7 @@ package final class LocalComparison: @unchecked Sendable {
         comparison = FolderComparison(
             of: folder, local.origins, local.journal,
             downloads: patterns.isEmpty ? nil : try? DownloadGlobs(patterns),
-            isWhole: isWhole, deletes: deletes, since: local.lineage.submittedNanoseconds ?? .min)
+            isWhole: isWhole, deletes: deletes, lineage: local.lineage)
     }
 
     /// Records which files a rank or chunk deleted, unless `marks` comes from the same tree as in

@@ -175,10 +175,11 @@ final class LocalMerge {
     /// Notes that a full copy skipped some files.
     func noteLeftOut() { hasLeftOut = true }
 
+    private func place(_ items: Examples) -> String {
+        items.folders.map(user.shown).distinct.joined(separator: " and ")
+    }
+
     private func takeReport() -> [String] {
-        func place(_ items: Examples) -> String {
-            items.folders.map(user.shown).distinct.joined(separator: " and ")
-        }
         var lines = untouched.sorted { $0.key < $1.key }.map(\.value)
         if lines.count > Self.untouchedCountMax {
             lines[Self.untouchedCountMax] = "client: left more such folders as they are"
@@ -240,7 +241,9 @@ final class LocalMerge {
             unkept.paths.text.nonEmpty.map {
                 "'client undo' cannot bring back the old \($0): \(unkept.cause)"
             },
-            outdated.text.nonEmpty.map { "kept \($0), which a later step has written again" },
+            outdated.text.nonEmpty.map {
+                "kept \($0), which a later step has written again; what this one wrote is in \(place(outdated))"
+            },
             untoldSeparated.text.nonEmpty.map {
                 isSweepSeparated
                     ? "several members made the same run folder, so the later ones are \($0); \(ConflictLines.apartAdvice)"
@@ -285,7 +288,10 @@ final class LocalMerge {
         case .dangling(let path, let target): dangling.add("\(Self.shown(path)) -> \(target)")
         case .unfollowed(let link, let path):
             linkAdvice = linkAdvice ?? (advice(on: Self.shown(link), canRepeat ? path : nil), false)
-        case .outdated(let path): outdated.add(Self.shown(path))
+        case .outdated(let path, let folder):
+            if !outdated.first.contains(Self.shown(path)) {
+                outdated.add(Self.shown(path), in: folder)
+            }
         case .unkept(let path, let cause):
             unkept.paths.add(Self.shown(path))
             unkept.cause = cause

@@ -44,6 +44,10 @@ extension Lineage {
         let earlier = RetryRecords().predecessors(of: task)
         ancestors = earlier + (task.spec?.wholeParents ?? [])
         submittedNanoseconds = MergeOptions.submissionTime(of: earlier.first ?? task.id)
+        parentNanoseconds = task.spec?.wholeParents.compactMap(MergeOptions.submissionTime).min()
+        resumed = task.spec?.checkpointFolders.compactMap { try? TreePath($0) }.nonEmpty.map {
+            (earlier, $0)
+        }
         if let id = task.schedule, let time = WallTime(api: task.submitted) {
             schedule = (id, time.milliseconds &* 1_000_000)
         }

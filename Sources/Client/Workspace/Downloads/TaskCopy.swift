@@ -78,6 +78,13 @@ package struct TaskCopy {
                     + "made it or had its own copy; name a destination, as in: client cp "
                     + "\(Shell.quoted("\(name):\(path)")) .")
         }
+        if whole.isRoot, let apart = task.spec?.apartFolder,
+            NamedLinks.foreignLink(toward: apart, in: top, origins) == nil
+        {
+            self.init(of: task.id, to: "\(top)/\(apart)", node)
+            isApart = true
+            return
+        }
         self.init(of: task.id, path: path, to: folder.isRoot ? top : "\(top)/\(folder)/", node)
     }
 
@@ -234,4 +241,15 @@ package struct TaskCopy {
 extension SpecView {
     /// The folder on the submitter's machine that corresponds to `/work`.
     package var resultFolder: String? { localPaths?.first ?? localFolder }
+
+    /// The folder that the run named with `--apart`, if it lies in `resultFolder`.
+    fileprivate var apartFolder: TreePath? {
+        let typed = (localOptions ?? []).prefix { $0 != "--" }.drop { $0 != "--apart" }.dropFirst()
+            .first
+        guard let typed, let top = resultFolder,
+            case let path = HomePathFinder.joining(typed, to: localFolder ?? top),
+            path.lies(in: top), !LocalPath(path).names.contains(".git")
+        else { return nil }
+        return try? TreePath(LocalPath(path).below(top))
+    }
 }

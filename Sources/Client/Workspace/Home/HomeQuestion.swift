@@ -9,9 +9,17 @@ struct HomeQuestion {
 
     /// How often the question is put, if the answers are not understood.
     private static let tryCountMax = 3
+    /// The most that was typed ahead and may be an answer; more is the shell's next command.
+    private static let typedSizeBytesMax: Int32 = 6
 
     /// Whether a person can answer: the client is in the foreground of a terminal, and reads from it.
     static var isPossible: Bool { [0, 2].allSatisfy { tcgetpgrp($0) == getpgrp() } }
+
+    /// The size of the whole lines that wait on the terminal.
+    private static var typedSizeBytes: Int32 {
+        var count: Int32 = 0
+        return ioctl(0, UInt(FIONREAD), &count) == 0 ? count : 0
+    }
 
     /// The lines of the question.
     var lines: [String] {
@@ -35,11 +43,14 @@ struct HomeQuestion {
 
     /// Asks, and returns `files` with the answer; `nil` if none came.
     func ask(for given: FileOptions) -> FileOptions? {
+        guard Self.typedSizeBytes <= Self.typedSizeBytesMax else { return nil }
         lines.dropLast().forEach(Output.error)
         for _ in 0..<Self.tryCountMax {
+            let isEarly = Self.typedSizeBytes > 0
             Output.write(TerminalText.escaped(lines.last ?? "").utf8, to: 2)
             guard let answer = readLine() else { break }
-            guard let indices = accepted(by: answer) else { continue }
+            // An impatient Enter is no yes.
+            guard !isEarly || !answer.isEmpty, let indices = accepted(by: answer) else { continue }
             var files = given
             let sent = indices.sorted().map { offers[$0].path }
             files.project?.saveAnswer(

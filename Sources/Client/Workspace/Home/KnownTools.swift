@@ -134,10 +134,13 @@ enum KnownTools {
     /// The folders of experiment trackers, each with the ignore rules that keep its earlier runs at home.
     static let trackers: [(folder: String, rules: [String])] =
         [
-            ("wandb", ["/wandb/*", "!/wandb/settings", "**/wandb/*run-2*/"]),
+            ("wandb", ["/wandb/", "**/wandb/*run-2*/"]),
             ("swanlog", ["swanlog/"]),
         ]
         + [".neptune", ".cometml-runs"].map { ($0, ["\($0)/"]) }
+
+    /// What `wandb offline` writes; it goes although its folder stays.
+    static let trackerSettings = "wandb/settings"
 
     /// The files of build tools that go by modification times.
     private static let buildFiles = [

@@ -90,7 +90,9 @@ package struct Steps {
         let all = implied + explicit
         let oldest = all.map(\.task).filter { !isMerged($0) }.min()
         let fetched = implied.filter { step in oldest.map { step.task < $0 } ?? true }
-        implied = implied.dropFirst(fetched.count).filter { hasFiles($0.task) }
+        let unfetched = implied.dropFirst(fetched.count)
+        implied = []
+        for step in unfetched where await hasFiles(step) { implied.append(step) }
         let missed = await missedParts(of: fetched, before: implied + explicit)
         var uploads = explicit
         for step in missed + implied {
@@ -179,11 +181,15 @@ package struct Steps {
     }
 
     /// Whether an ancestor task has or may yet produce files; adds a notice if they are lost.
-    private mutating func hasFiles(_ id: String) -> Bool {
+    private mutating func hasFiles(_ step: DependencyView) async -> Bool {
+        let id = step.task
         guard let task = known[id] ?? nil else { return false }
         guard task.allOutputs.contains(where: { $0.lost == true }) else {
-            return task.state != .complete || task.array != nil || task.spec?.delete == true
-                || task.allOutputs.contains { $0.files != nil || $0.error != nil }
+            guard task.state == .complete, task.array == nil,
+                task.allOutputs.allSatisfy({ $0.files == nil && $0.error == nil })
+            else { return true }
+            return task.spec?.delete == true
+                ? await files(of: step)?.deleted.isEmpty != true : false
         }
         if !isMerged(id) {
             notices.append("the task lacks the files of \(name(of: id)): \(task.lossText)")

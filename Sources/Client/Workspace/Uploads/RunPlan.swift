@@ -184,7 +184,10 @@ package struct RunPlan {
         if age == nil {
             (spec.atHome, spec.homeLink) = (true, home?.home.link)
             spec.homePaths = home?.paths.all.map(\.name).nonEmpty
-            if project.file.deletes, !files.noDelete, files.apart == nil { spec.delete = true }
+            // With patterns, a renamed file would go here without its new name coming back.
+            if project.file.deletes, !files.noDelete, files.apart == nil, files.download.isEmpty {
+                spec.delete = true
+            }
             let generation = HomeRecords()?.cacheGeneration(
                 of: project, isCleared: files.clearsCache)
             if home != nil, !files.noCache { spec.cacheGeneration = generation ?? 0 }

@@ -84,6 +84,7 @@ package struct UploadPlan: Sendable {
         sources = try RepositoryUpload.completing(sources + repositories())
         try checkpoints.check(sources)
         notices = try checkpoints.notices(sources)
+        try addTrackerSettings()
         guard project?.top == project?.folder else { return }
         if spec.files != nil, (try? TreePath(spec.workdir ?? TaskFiles.directory))?.isRoot == true,
             let word = files.here ? LocalCommand.wrappedProgram(of: command, in: folder) : script
@@ -210,6 +211,18 @@ package struct UploadPlan: Sendable {
             Self.interpreters.contains(String(name.prefix { $0.isLetter }))
         else { return nil }
         return command.dropFirst().first { !$0.hasPrefix("-") }
+    }
+
+    /// Adds a tracker's settings from its excluded folder, unless they have a key.
+    private mutating func addTrackerSettings() throws {
+        guard let project, case let file = "\(project.folder)/\(KnownTools.trackerSettings)",
+            LocalPath(file).resolved == file,
+            !VariableNames.isSecret(
+                "", value: LocalPath(file).lines.joined().replacing(" ", with: "")),
+            let path = try? TreePath(project.place(of: file)), try occupant(of: path) == nil,
+            exclusions[path.parent] == .rule
+        else { return }
+        sources.append(PackSource(path: file, destination: path))
     }
 
     /// Adds the local file at `word` to the upload, unless another upload occupies its path.
