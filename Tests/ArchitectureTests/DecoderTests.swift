@@ -54,6 +54,8 @@ import Testing
         // These types decode the client's own description of its options.
         "UnknownOption.Tool", "UnknownOption.Command", "UnknownOption.Parameter",
         "UnknownOption.Name",
+        // These decode what the user's own pixi prints.
+        "ProjectRunner.Environment", "ProjectRunner.Info",
         // Fuzzed as a whole, by the decoder `Runner.SeccompProfile`.
         "SeccompDocument", "SeccompDocument.Rule", "SeccompDocument.Scope",
         "OCIConfiguration.ArgumentCondition",
@@ -71,6 +73,7 @@ import Testing
         "Client/InstallRecords": "",
         "Client/JobLink": "",
         "Client/Login": "",
+        "Client/ProjectRunner": "",
         // `ResultFile` reads only the user's own results. The parsing that it does not leave to
         // Foundation is tested with random text in `ResultFileTests`.
         "Client/ResultFile": "",

@@ -7,7 +7,7 @@ import Testing
 @Suite(.needsCore) struct ChangeOrderTests {
     private let trip: RoundTrip
     private let save = """
-        mkdir -p d/{step-9,step-10} many; touch many/{1..3000}; cd d
+        mkdir -p d/{step-9,step-10} many; touch many/{1..3000}; cd d; n=0
         for f in ck8 z ck9 step-9 ck10 step-10 a; do [ -d $f ] || echo $f >$f; touch -d @$((++n)) $f; done
         """
 

@@ -59,13 +59,9 @@ struct ResultTable {
             throw InvalidInput(
                 "has \(last.count) cells in its last row, under \(names.count) headings")
         }
-        let end = lines.last { !$0.isEmpty }
-        if !isSpreadsheet, rows.last == data.last, Self.pairs(in: rows) == nil,
-            end
-                == (names.count == 1
-                    ? "\"\"" : String(repeating: separator, count: names.count - 1)),
-            top == 0
-        {
+        let emptyRow = names.count == 1 ? "\"\"" : String(repeating: ",", count: names.count - 1)
+        let endsEmpty = lines.last { !$0.isEmpty } == emptyRow && top == 0 && rows.last == data.last
+        if endsEmpty, !isSpreadsheet, Self.pairs(in: rows) == nil {
             last = names.map { _ in "" }
         } else if let counter = Self.counters.lazy.compactMap(names.firstIndex).first,
             counter < last.count
@@ -75,12 +71,7 @@ struct ResultTable {
             (names, last) = (pairs.map { $0[0] }, pairs.map { $0[1] })
         }
         if zip(names, last).allSatisfy({ $1.isEmpty || $0.isEmpty || Self.counters.contains($0) }) {
-            for column in last.indices
-            where last[column].isEmpty
-                && data.contains(where: { column < $0.count && Self.isNumber($0[column]) })
-            {
-                last[column] = "nan"
-            }
+            last = Self.withNaN(last, like: data)
         }
         var seen: Set<String> = []
         for (column, (heading, cell)) in zip(names, last).enumerated()
@@ -91,6 +82,14 @@ struct ResultTable {
                 .init(
                     name: isNew ? heading : "\(heading.nonEmpty ?? name).\(column + 1)", text: text)
             )
+        }
+    }
+
+    /// Writes NaN into the empty cells of the columns that have numbers.
+    private static func withNaN(_ row: [String], like data: [[String]]) -> [String] {
+        row.enumerated().map { column, cell in
+            cell.isEmpty && data.contains { column < $0.count && isNumber($0[column]) }
+                ? "nan" : cell
         }
     }
 

@@ -62,12 +62,10 @@ package struct RunPlan {
         }
         var choice = try SoftwareChoice(files, for: spec, in: real, variables: shell, tool: tool)
         if isAtHome, let project = files.project, let user = UserHome(shell) {
-            home = HomePlan(
-                of: project, in: user,
-                words: ArgumentPaths.parts(of: spec.command) + Self.values(of: given))
-            if !files.withoutEnv {
-                notices += [home?.chooseModels(shell, for: given)].compactMap { $0 }
-            }
+            let words = ArgumentPaths.parts(of: spec.command) + Self.values(of: given)
+            home = HomePlan(of: project, in: user, words: words)
+            let warning = files.withoutEnv ? nil : home?.chooseModels(shell, for: given)
+            notices += [warning].compactMap { $0 }
             choice.models = home?.models.parts(in: user) ?? []
         }
         var software = try Self.software(for: choice, spec.command, isNamed: files.namesSoftware)
