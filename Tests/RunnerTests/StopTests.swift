@@ -75,6 +75,10 @@ struct StopTests {
             try await bench.wrote(id)
             let processes = bench.processes(id)
             #expect(processes.count == 3)
+            // Until its exec a child is a shell, which a stop would resume.
+            try await eventually("both children run sleep") {
+                processes.count { Files.text("/proc/\($0)/stat")?.contains("(sleep)") == true } == 2
+            }
             for process in processes { Glibc.kill(process, SIGSTOP) }
             try await eventually("all are stopped") {
                 processes.allSatisfy { Files.text("/proc/\($0)/stat")?.contains(") T ") == true }
