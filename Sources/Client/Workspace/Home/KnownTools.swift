@@ -134,7 +134,7 @@ enum KnownTools {
     /// The folders of experiment trackers, each with the ignore rules that keep its earlier runs at home.
     static let trackers: [(folder: String, rules: [String])] =
         [
-            ("wandb", ["wandb/", "!**/conf*/**/wandb/"]),
+            ("wandb", ["wandb/", "!/conf*/wandb/"]),
             ("swanlog", ["swanlog/"]),
         ]
         + [".neptune", ".cometml-runs"].map { ($0, ["\($0)/"]) }
