@@ -63,3 +63,16 @@ def test_a_project_takes_absolute_patterns_and_any_subfolder(
         cluster.submit(os.system, "touch relative other ../absolute ../linked").result()
     assert os.listdir() == ["relative"]
     assert (project / "absolute").exists() and (project / "linked").exists()
+
+
+@pytest.mark.parametrize("is_project", [True, False])
+def test_an_input_that_a_call_moves_is_named_at_once(project, client, capsys, is_project):
+    if is_project:
+        subprocess.run(client.command_line("init"), check=True)
+    (project / "inbox").mkdir()
+    (project / "inbox/a").touch()
+    with magpie.Executor(1) as cluster:
+        cluster.submit(os.rename, "inbox/a", "done").result()
+        assert "a call removed inbox/a;" in capsys.readouterr().err
+    assert "inbox/a" not in capsys.readouterr().err
+    assert (project / "inbox/a").exists() and (project / "done").exists()

@@ -267,7 +267,8 @@ class StandingWorker:
             if remark["cause"] == "home_waiting":
                 command = f"client cp '{self.task_id}:~'"
                 show(f"magpie: {remark['message']}; to get them, run: {command}\n")
-            elif remark["cause"] != "no_result":
+            # The worker has named what its calls removed.
+            elif remark["cause"] not in ("no_result", "deleted_inputs"):
                 self._cluster.say_once(f"magpie: {remark['message']}", remark["cause"])
 
     def _await_end(self) -> None:

@@ -110,7 +110,6 @@ class Batches:
         self._filling = 1
         self._paths: dict[str, Content | None] = {}
         self._copies: dict[str, _Copy] = {}
-        self._added: set[str] = set()
         self._mapped: set[str] = set()
         self._said: dict[str, set[str]] = {}
         # The version of the caller's folder that first had each batch.
@@ -125,6 +124,13 @@ class Batches:
             # A background process may remove the file.
             with contextlib.suppress(FileNotFoundError):
                 self._add(path, call, version)
+        if removed := [path for path in paths if not os.path.lexists(f"{WORK}/{path}")]:
+            more = f" and {len(removed) - 1} more" if removed[1:] else ""
+            line = (
+                f"a call removed {removed[0]}{more}; removals do not come home, "
+                "so later calls may find such files again"
+            )
+            self._say_once("removed", removed[0], line)
         return self._filling if self._paths else 0
 
     def add_last(self, paths: list[str]) -> None:
@@ -170,9 +176,6 @@ class Batches:
         content = None
         if not is_link and not is_folder:
             if not os.path.isfile(source):
-                # The node itself reports removed inputs.
-                if path in self._added:
-                    self._say_once("removed", path, f"a call removed {path}; it stays at home")
                 return
             path, content = self._name(path, call, version)
         copy = f"{self._folder}/{self._filling}/{path}"
@@ -188,7 +191,6 @@ class Batches:
         else:
             shutil.copy2(source, copy)
         self._paths[path] = content
-        self._added.add(path)
 
     def _say_once(self, kind: str, path: str, line: str) -> None:
         said = self._said.setdefault(kind, set())
