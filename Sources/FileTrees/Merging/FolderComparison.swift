@@ -37,6 +37,9 @@ package final class FolderComparison {
     private var writers = LocalWriters()
     private lazy var sentFolders = origins.sentFolders
     private var deleted: Set<TreePath> = []
+    private lazy var laterDeletions = LaterDeletions(in: folder, origins, for: lineage)
+    /// The results that a later step has deleted, and that this download has brought back.
+    private var revived: Set<TreePath> = []
     /// The hashes of the paths that the task has made or changed, and of the folders above them.
     private var written: Set<UInt64> = []
     /// The topmost folders that the task wrote and the upload lacked.
@@ -73,13 +76,17 @@ package final class FolderComparison {
     /// Whether the task has deleted anything.
     package var hasDeletions: Bool { !deleted.isEmpty }
 
+    /// Whether some of the deletions are those of a later step.
+    package var hasLaterDeletions: Bool { !revived.isEmpty }
+
     /// Runs the comparison, once all files are downloaded.
     ///
     /// - Returns: The differences, and the files that were moved.
     /// - Throws: If a file could not be backed up, and so was left in place.
     package func finish() throws(FileTreeError) -> Findings {
         var last: TreePath?
-        for path in deleted.sorted() where last?.contains(path) != true {
+        var gone: [TreePath] = []
+        for path in deleted.union(revived).sorted() where last?.contains(path) != true {
             last = path
             guard !liesInUncopiedRepository(path) else { continue }
             if let parent = OutputFolder.parent(of: path, in: folder) {
@@ -87,7 +94,9 @@ package final class FolderComparison {
             } else if path.exists(in: folder), isCovered(path, isFolder: true) {
                 findings.staying.append(path)
             }
+            if deletes, !path.exists(in: folder) { gone.append(path) }
         }
+        laterDeletions.add(gone)
         for path in remade.sorted() where !isCache(path) {
             guard let parent = OutputFolder.parent(of: path, in: folder) else { continue }
             findLeftovers(at: path, in: parent.file)
@@ -100,6 +109,10 @@ package final class FolderComparison {
 
     /// Records that the task made or changed an entry.
     func note(_ entry: TreeEntry) {
+        if deletes, laterDeletions.contains(entry.path), !entry.path.exists(in: folder) {
+            revived.insert(entry.path)
+        }
+        guard !revived.contains(entry.path) else { return }
         var path = entry.path
         while !path.isRoot, written.insert(path.stableHash).inserted { path = path.parent }
         guard isWhole, entry.kind == .folder, sentFolders.contains(entry.path.parent),
@@ -151,7 +164,8 @@ package final class FolderComparison {
             guard !isWritten, !origins.isFromStep(after: lineage.task, status),
                 !belongsToStayingFile(path, in: parent)
             else { return [] }
-            guard deletes, wasSent(status), !isSetNeeded(around: path, in: parent),
+            let isKnown = wasSent(status) || revived.contains(path) && origins.wasDownloaded(status)
+            guard deletes, isKnown, !isSetNeeded(around: path, in: parent),
                 !writers.hold(LocalFile(path.name, in: parent)),
                 let place = try journal.remove(
                     LocalFile(path.name, in: parent), being: status,

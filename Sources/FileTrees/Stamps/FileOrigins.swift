@@ -95,6 +95,11 @@ package final class FileOrigins {
         for ancestor in ancestors { claim("\(Self.hash(task)) follows \(ancestor)") }
     }
 
+    /// Whether `task` started from the output files of `ancestor`.
+    func follows(_ task: String, after ancestor: String) -> Bool {
+        knows("\(Self.hash(task)) follows \(ancestor)")
+    }
+
     /// Whether a local file was downloaded from a task that had the files of task `ancestor` as
     /// inputs.
     func isFromStep(after ancestor: String, _ status: FileStatus) -> Bool {

@@ -18,6 +18,7 @@ struct UndoTripTests {
         "keeps_run_folders_whole", "spares_a_file_that_is_being_written",
         "keeps_what_a_step_has_not_seen", "keeps_a_folder_that_was_moved_into_place",
         "names_deletions_below_a_copied_folder", "backdates_only_for_a_build",
+        "keeps_a_later_steps_deletions", "suggests_only_options_that_exist",
     ]
 
     @Test(.needs("setfacl"), arguments: [undoing, mistakes])

@@ -3,6 +3,7 @@ import Glibc
 import Model
 
 @testable import FileTrees
+@testable import Workspace
 
 /// Watches a home and its project from outside, and checks what each of the user's steps did to them.
 ///
@@ -49,6 +50,8 @@ struct FolderChecker {
     /// The same as `changeSteps`, before the current step.
     private var earlierSteps: [String: Int] = [:]
     private var downloads: [String: Changes] = [:]
+    /// For a run and a path, the last step that fetched a descendant which had deleted the path.
+    private var laterDeletions: [[String]: Int] = [:]
 
     init(home: String) { self.home = home }
 
@@ -111,12 +114,26 @@ struct FolderChecker {
         }
     }
 
+    /// Notes that a step's deletions now hold in the project.
+    mutating func noteDeletions(of run: ModelRun) {
+        for name in run.deleted where now.files[name] == nil {
+            for parent in run.view.spec?.wholeParents ?? [] {
+                laterDeletions[[parent, name]] = step
+            }
+        }
+    }
+
     /// Checks that all results of a run have come, and quietly where nothing was in their way.
     func checkResults(of run: ModelRun, isApart: Bool, descendants: Set<String>) throws {
         let texts = Set(now.files.values.map(\.text))
         for (name, file) in run.outputs.joined() {
             let old = isApart ? nil : before.files[name]
             let author = old.flatMap { authors[$0.text] }
+            if !isApart, old == nil, laterDeletions[[run.id, name]] ?? -1 > cacheLoss {
+                try require(now.files[name] == nil, "\(name) is back, though a step deleted it")
+                try require(now.backups.contains(file.text), "the deleted \(name) has no backup")
+                continue
+            }
             let isOutdated = author.map { descendants.contains($0.run) } == true
             try require(
                 texts.contains(file.text) || isOutdated && now.backups.contains(file.text),

@@ -290,6 +290,7 @@ final class UserDay {
         try checker.checkDownload(of: run, isForced: place.force)
         let later = runs.filter { $0.view.spec?.wholeParents.contains(run.id) == true }.map(\.id)
         try checker.checkResults(of: run, isApart: place.isApart, descendants: Set(later))
+        checker.noteDeletions(of: run)
     }
 
     // MARK: Chance

@@ -93,14 +93,16 @@ package final class LocalComparison: @unchecked Sendable {
             : "this machine does not remember what was sent"
         let cure =
             partlyCopied.flatMap { $0.spec?.delete == true ? "run: client cp \($0.id):" : nil }
-            ?? "run it with --delete"
+            ?? (local?.lineage.schedule == nil
+                ? "run it with --delete" : "remove them yourself, since a schedule has no --delete")
+        let actor = comparison?.hasLaterDeletions == true ? "the task or a later step" : "the task"
         return [
             Self.names(findings.moved).map {
-                "moved \($0), which the task deleted, to \(LocalMerge.shown(findings.place))"
+                "moved \($0), which \(actor) deleted, to \(LocalMerge.shown(findings.place))"
             },
             Self.names(findings.staying).map {
                 deletes
-                    ? "kept \($0), which the task deleted, since \(obstacle)"
+                    ? "kept \($0), which \(actor) deleted, since \(obstacle)"
                     : "kept \($0), which the task deleted; to delete such files here too, \(cure)"
             },
             Self.names(findings.unsent.filter(Self.isNews)).map {

@@ -15,6 +15,8 @@ struct UploadNotices: Sendable {
     private let installed: [String]
     private let inHome: [String]
     private let project: Project?
+    /// Whether the task is a Slurm job, which has no `--upload`.
+    private let isJob: Bool
 
     private static let linkCountMax = 3
     private static let slowLook: Duration = .seconds(5)
@@ -25,7 +27,7 @@ struct UploadNotices: Sendable {
     ]
 
     init(for spec: SpecView, beside software: SoftwarePlan? = nil, in project: Project? = nil) {
-        self.project = project
+        (self.project, isJob) = (project, spec.command.first == TaskClient.supervisor)
         let volumes = (spec.volumes ?? []).compactMap { try? Quantities.volume($0).target }
         inHome = [spec.localHome, spec.homeLink].compactMap { $0 }.flatMap { home in
             (spec.homePaths ?? []).map { "\(home)/\($0)" }
@@ -141,11 +143,12 @@ struct UploadNotices: Sendable {
         }.joined(separator: ", ")
         let options = shown.map(option).joined(separator: " ")
         guard links.count > 1 else {
-            return "the target of the link \(names) is not sent; to send it, add: \(options)"
+            return "the target of the link \(names) is not sent; to send it, "
+                + (isJob ? "replace the link with a copy" : "add: \(options)")
         }
         let more = links.count > shown.count ? " and \(links.count - shown.count) more" : ""
-        return "the targets of the links \(names)\(more) are not sent; to send them, name each "
-            + "link: \(options)"
+        return "the targets of the links \(names)\(more) are not sent; to send them, "
+            + (isJob ? "replace each link with a copy" : "name each link: \(options)")
     }
 
     /// The `--upload` option that replaces a link with its target.
