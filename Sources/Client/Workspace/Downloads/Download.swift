@@ -243,6 +243,9 @@ package final class Download: @unchecked Sendable {
         destination.comparison?.add(marks, from: part.marks)
         return try local.changing(until: reader.interruption) {
             guard try destination.rounds?.begin(part, reader) != false else { return false }
+            if hasEnded(part) {
+                local.origins.noteAncestors(task.spec?.wholeParents ?? [], of: task.id)
+            }
             if destination.home != nil, !part.isRound {
                 local.home.add(marks, isHomeCopied: destination.home?.wholeHome != nil)
                 if task.array == nil, part.attempt != task.attempt {
@@ -332,9 +335,6 @@ package final class Download: @unchecked Sendable {
         options.backups = destination.backups ?? backupsInHome(for: selection, destination)
         if options.backups != nil { options.protectsAll = true }
         if destination.isHomePath { options.wasSentInPlace = { _ in true } }
-        if hasEnded(part) {
-            local.origins.noteAncestors(task.spec?.wholeParents ?? [], of: task.id)
-        }
         options.isPartial = part.unstored.map { $0.error == nil } ?? false
         Output.notice(part.notice)
         let isRenaming = local.isRenaming && !destination.isHomePath
