@@ -172,7 +172,8 @@ let package = Package(
         core("Scheduling", ["Execution", "Cron"]),  // Which task may start, and who claims it when.
         core("Administration", ["Execution"]),  // Join, evict, drain and leave.
         core("Reports", ["Scheduling", "Administration"]),  // Status, waits and health.
-        core("Cluster", ["Reports"]),  // `Node`, which routes between them.
+        core("Notifications", ["Reports"]),  // Which messages users get, and who sends them.
+        core("Cluster", ["Notifications"]),  // `Node`, which routes between them.
 
         // The I/O layer of a real node.
         .target(

@@ -49,7 +49,8 @@ let package = Package(
         core("Scheduling", ["Execution", "Cron"]),
         core("Administration", ["Execution"]),
         core("Reports", ["Scheduling", "Administration"]),
-        core("Cluster", ["Reports"]),
+        core("Notifications", ["Reports"]),
+        core("Cluster", ["Notifications"]),
         .target(
             name: "ProtocolInspection", dependencies: ["Cron", "Gossip", "Lock"],
             path: "ProtocolInspection", swiftSettings: settings),

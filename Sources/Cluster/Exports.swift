@@ -3,6 +3,7 @@
 @_exported public import Content
 @_exported public import Execution
 @_exported public import Messaging
+@_exported public import Notifications
 @_exported public import Reports
 @_exported public import Scheduling
 @_exported public import Table

@@ -54,6 +54,27 @@ extension Node {
         )
     }
 
+    /// What has come of a task's updates; `nil` if there is no such task.
+    package func updateReport(of id: TaskID, at now: Instant) -> UpdateReport? {
+        table.record(id).map {
+            UpdateReport(
+                $0, table, dispatcher.arrays, membership, isInTouch: waits(at: now).lockWait == nil,
+                at: clock.wall.time(at: now))
+        }
+    }
+
+    /// When a queued task starts at the latest, if the tasks in its way have time limits.
+    ///
+    /// It scans the whole table, so call it on a copy of the node.
+    package func latestStart(of id: TaskID, at now: Instant) -> WallTime? {
+        StartForecast(of: id, table, dispatcher, membership, at: clock.wall.time(at: now))?.start()
+    }
+
+    /// Where a recipient's messages go, and how the last ones went; `nil` if nowhere.
+    package func destination(of recipient: Recipient) -> DestinationStatus? {
+        notifier.status(of: recipient)
+    }
+
     /// The submitters' limits, and their usage.
     package var limitReport: LimitReport { LimitReport(dispatcher, table) }
 

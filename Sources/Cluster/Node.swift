@@ -28,6 +28,7 @@ package struct Node: Sendable {
     var lifecycle: Lifecycle
     var admin: ClusterAdmin
     var warnings: OperatorWarnings
+    var notifier: Notifier
     var troubleWatch = TroubleWatch()
 
     // Shared state, and the routing between components.
@@ -90,6 +91,9 @@ package struct Node: Sendable {
         admin = ClusterAdmin(nodeName: configuration.name)
         warnings = OperatorWarnings(node: id, configuration: configuration, isCopy: isCopy)
         clock = NodeClock(boot.wallTime, configuration, at: now)
+        notifier = Notifier(
+            node: id, restored: boot.image, mutation: configuration.mutation, seed: boot.seed,
+            at: now)
         self.random = random
         // Only index the data sets; no tree is known to be stored yet, so no action is needed.
         _ = content.pinData(wall: wallTime, at: now)
@@ -132,6 +136,9 @@ package struct Node: Sendable {
         while content.folders.hasWork, isRunning, !isSuspended {
             perform(content.reviewFolders(replica.table, at: now))
         }
+        if notifier.hasWork(at: now), isRunning, !isSuspended {
+            perform(notifier.step(notifyContext))
+        }
         // Check after every event, since any event may end the last claim of a node that is
         // leaving.
         if lifecycle.isHandingOver { continueLeaving() }
@@ -149,6 +156,7 @@ package struct Node: Sendable {
         next.bringForward(to: timers.next)
         next.bringForward(to: clock.agreement.nextStep)
         next.bringForward(to: dispatcher.nextDeadline)
+        if isRunning { next.bringForward(to: notifier.nextDeadline) }
         return next
     }
 
@@ -186,6 +194,7 @@ package struct Node: Sendable {
         case .portFound(let id, let port): dispatcher.ranks.found(port: port, for: id, at: now)
         case .pressure(let pressure): dispatcher.scheduler.pressureReported(pressure)
         case .housekeeping: keepHouse()
+        case .posted(let id, let failure): perform(notifier.posted(id, failure, notifyContext))
         case .containersMeasured(let uses):
             executor.queries.use.measured(uses, at: now)
             executor.queries.history.record(uses, at: wallTime)
@@ -251,6 +260,8 @@ package struct Node: Sendable {
             executor.supervisor, replica.table, membership, clock.wall, at: now)
         perform(returns)
         perform(executor.keepHouse())
+        dispatcher.updates.keepHouse(executor.supervisor)
+        if isRunning { keepNotifier() }
         if isRunning { perform(content.keepHouse(replica.table, wall: wallTime, at: now)) }
         sendFutureMessages()
     }

@@ -9,8 +9,9 @@ package import Model
 package struct FeatureGate: Sendable {
     /// The first byte of the keys of forgotten members in `DurableSpace.identity`.
     private static let keyPrefix: UInt8 = 16
-    /// The key of the stored `floor`: 1 for `release5`, and 2 for `release6`.
+    /// The key of the stored `floor`, whose value is a position in `floors`, from 1.
     private static let floorKey: [UInt8] = [18]
+    private static let floors: [FeatureLevel] = [.release5, .release6, .release7]
     /// The maximum number of node names listed in a refusal.
     private static let namesMax = 16
 
@@ -36,7 +37,8 @@ package struct FeatureGate: Sendable {
         self.level = level
         commonLevel = level
         if let value = restored.value(of: Self.floorKey, in: .identity) {
-            floor = value == [2] ? .release6 : .release5
+            // A floor that a later release has stored is at least the highest one known here.
+            floor = Self.floors.prefix(max(Int(value.first ?? 1), 1)).last ?? .release5
         }
         for row in restored[.identity] where row.key.first == FeatureGate.keyPrefix {
             guard
@@ -67,7 +69,8 @@ package struct FeatureGate: Sendable {
             .map { "\($0.name) (\($0.metadata.release))" }.sorted()
         let feature =
             switch level {
-            case .release6...: "tasks that need release 0.6.0"
+            case .release7...: "tasks that need release 0.7.0"
+            case .release6: "tasks that need release 0.6.0"
             case .release5: "tasks that need release 0.5.0"
             case .release4: "tasks that need release 0.4.0"
             case .release3: "tasks that need release 0.3.0"
@@ -105,21 +108,27 @@ package struct FeatureGate: Sendable {
         }
     }
 
-    /// Raises the feature level required to join if `spec` has `--on-partition pause`.
+    /// Raises the feature level required to join, if older nodes would mishandle a task.
     ///
-    /// A task with that policy may leave permanent entries in the lock.
-    package mutating func note(_ spec: TaskSpec) -> [Action] {
-        guard spec.onPartition == .pause, floor < .release5 else { return [] }
-        floor = .release5
-        return [.persist([.put(.identity, key: Self.floorKey, value: [1])])]
+    /// A task with `--on-partition pause` may leave permanent entries in the lock. An older node
+    /// would run an updated task as it was submitted.
+    package mutating func note(_ spec: TaskSpec, isUpdated: Bool = false) -> [Action] {
+        if isUpdated || spec.isHeld || spec.firstSince != nil || spec.parallelCeiling != nil {
+            return raiseFloor(to: .release7)
+        }
+        return spec.onPartition == .pause ? raiseFloor(to: .release5) : []
     }
 
     /// Raises the feature level required to join if the lock enforces a schedule's `--overlap
     /// forbid`, since older nodes cannot read those claims.
     package mutating func noteForbiddenOverlap() -> [Action] {
-        guard isOpen(.release6), floor < .release6 else { return [] }
-        floor = .release6
-        return [.persist([.put(.identity, key: Self.floorKey, value: [2])])]
+        isOpen(.release6) ? raiseFloor(to: .release6) : []
+    }
+
+    private mutating func raiseFloor(to level: FeatureLevel) -> [Action] {
+        guard floor < level, let index = Self.floors.firstIndex(of: level) else { return [] }
+        floor = level
+        return [.persist([.put(.identity, key: Self.floorKey, value: [UInt8(index + 1)])])]
     }
 
     /// Records and broadcasts an operator's declaration that `node`, which runs an older release,
@@ -156,6 +165,7 @@ package struct FeatureGate: Sendable {
 extension TaskSpec {
     /// The feature level that a node needs to understand the task.
     package var requiredFeatures: FeatureLevel {
+        guard !isHeld, firstSince == nil else { return .release7 }
         guard !livesAtHome, homePaths.isEmpty, data.isEmpty else { return .release6 }
         guard onPartition != .pause, grid.isEmpty, !replacesInWords else { return .release5 }
         guard checkpoint?.isSingleFolder != false, !deletesLocally else { return .release4 }

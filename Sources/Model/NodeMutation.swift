@@ -176,4 +176,16 @@ package enum NodeMutation: String, MutationSwitch {
     case outwaitsFetch
     /// Fails a task whose volume is missing here, although another node may have it.
     case failsOnMissingVolume
+    /// Starts a task although this node knows that it is held.
+    case startsHeldTasks
+    /// Confirms a new time limit before it is on this node's disk.
+    case confirmsBeforeDisk
+    /// Stops a task at its submitted time limit, although it has confirmed another.
+    case keepsOldTimer
+    /// Takes an array's current `--max-parallel` for the bound beyond which no chunk has started.
+    case endsArrayAtThrottle
+    /// Records a message as sent before the service has accepted it.
+    case marksBeforeSending
+    /// Collects a task although its message has not been sent.
+    case collectsBeforeMessage
 }

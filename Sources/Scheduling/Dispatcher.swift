@@ -24,6 +24,8 @@ package struct Dispatcher: Sendable {
     /// Submissions and cancels whose replies wait for disk writes.
     package var writes: PendingWrites
     var bulkCancels = BulkCancels()
+    /// Applies tasks' updates to this node's claims.
+    package var updates: ClaimUpdates
     /// Which chunks may start, and when an array has ended.
     package var arrays: TaskArrays
     /// Decides when to report the table's collected tasks to the lock.
@@ -50,6 +52,7 @@ package struct Dispatcher: Sendable {
         limits = LimitReplica(node: node, restored: restored, seed: seed)
         ledger = LimitLedger(node: node, configuration)
         writes = PendingWrites(ackWait: configuration.ackWait)
+        updates = ClaimUpdates(mutation: configuration.mutation)
         arrays = TaskArrays(node: node, configuration, table, at: now)
         schedules = Schedules(configuration, table, at: now)
         ranks = TaskRanks(configuration)

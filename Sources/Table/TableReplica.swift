@@ -74,7 +74,18 @@ package struct TableReplica: Sendable {
             push.expect(id, copies: copies, io)
         case .secure(let id, let copies): push.secure(id, copies: copies, table, &io)
         case .cancel(let id): table.mutate(id, at: now) { $0.isCancelRequested = true }
-        case .cancelAll(let ids): for id in ids { route(.cancel(id), at: now) }
+        case .cancelAll(let ids, let author):
+            for id in ids where table.record(id)?.isCancelRequested == false {
+                table.mutate(id, at: now) {
+                    ($0.isCancelRequested, $0.boxedUpdates) = (true, author.map(Box.init))
+                }
+            }
+        case .update(let changes):
+            for (id, updates) in changes {
+                table.mutate(id, at: now) { $0.boxedUpdates = Box(updates) }
+            }
+        case .keepUntold(let id, true): table.untold.insert(id)
+        case .keepUntold(let id, false): table.untold.remove(id)
         case .writeAttempt(let id, let row): table.writeAttempt(row, of: id, at: now)
         case .writeChunkAttempt(let id, let row): table.writeAttempt(row, ofChunk: id, at: now)
         case .collectedElsewhere(let id): table.collectedElsewhere(id, &io)

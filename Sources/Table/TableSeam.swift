@@ -8,8 +8,12 @@ package enum TableEvent: Sendable {
     case secure(TaskID, wantedCopies: Int)
     /// Set a task's cancel flag.
     case cancel(TaskID)
-    /// Set the cancel flags of many tasks in one write.
-    case cancelAll([TaskID])
+    /// Set the cancel flags of many tasks in one write, with the register that says who asks.
+    indirect case cancelAll([TaskID], by: TaskUpdates? = nil)
+    /// Merge registers into each task's record, in one write.
+    case update([(task: TaskID, updates: TaskUpdates)])
+    /// Keep an ended task until its submitter has been told, or stop keeping it for that.
+    case keepUntold(TaskID, Bool)
     /// Merge an attempt's row into its task's record.
     case writeAttempt(TaskID, AttemptRow)
     /// Record the final result that the lock committed.

@@ -21,7 +21,10 @@ struct CoreTarget: Sendable, CustomTestStringConvertible {
         CoreTarget(name: "Scheduling", mayImport: belowExecution.union(["Execution", "Cron"])),
         CoreTarget(name: "Administration", mayImport: belowExecution.union(["Execution"])),
         CoreTarget(name: "Reports", mayImport: belowReports),
-        CoreTarget(name: "Cluster", mayImport: belowReports.union(["Reports", "Cron", "Raft"])),
+        CoreTarget(name: "Notifications", mayImport: belowReports.union(["Reports"])),
+        CoreTarget(
+            name: "Cluster",
+            mayImport: belowReports.union(["Reports", "Notifications", "Cron", "Raft"])),
     ]
 
     private static let belowExecution: Set = [

@@ -49,7 +49,7 @@ import Testing
         "TaskEvent", "Doctor.Finding", "Login", "APICertificate.Kept", "APITokenRecord",
         "APITokenStore", "DeviceRecord", "UnpackedTrees.Record", "GrowingFiles.Mark",
         "WorkerRecord", "WorkerRecord.Loss", "StartRecord",
-        // This generic type is fuzzed as `LimitMessage` and `DataMessage`.
+        // This generic type is fuzzed as `LimitMessage`, `DataMessage` and `DestinationMessage`.
         "RegisterMessage",
         // These types decode the client's own description of its options.
         "UnknownOption.Tool", "UnknownOption.Command", "UnknownOption.Parameter",

@@ -3,7 +3,8 @@ import Testing
 /// Shared code uses `TaskKind`'s properties, and never checks whether a record is a rank.
 @Suite struct KindTests {
     private static let targets = [
-        "Table", "Content", "Execution", "Scheduling", "Administration", "Reports", "Cluster",
+        "Table", "Content", "Execution", "Scheduling", "Administration", "Reports",
+        "Notifications", "Cluster",
     ]
 
     private static func asksForRanks(_ line: String) -> Bool {

@@ -10,6 +10,7 @@ struct DiskTickets: Sendable {
         case images(RegisterTicket)
         case limits(RegisterTicket)
         case data(RegisterTicket)
+        case destinations(RegisterTicket)
         case admin(AdminWrite)
     }
 

@@ -57,7 +57,8 @@ extension Node {
         case .blobs(let bytes): received(blobs: Array(bytes), from: peer)
         case .cancel where configuration.features < .arrays,
             .limits where configuration.features < .release3,
-            .data where configuration.features < .release6:
+            .data where configuration.features < .release6,
+            .destinations where configuration.features < .release7:
             perform(.drop("malformed payload"))
         case .cancel(let bytes):
             perform(dispatcher.received(cancel: Array(bytes), from: peer, table, at: now))
@@ -65,6 +66,7 @@ extension Node {
         case .drain(let bytes): perform(admin.drains.received(bytes, from: peer))
         case .limits(let bytes): perform(dispatcher.limits.received(bytes, from: peer, at: now))
         case .data(let bytes): perform(content.data.received(bytes, from: peer, at: now))
+        case .destinations(let bytes): perform(notifier.received(bytes, from: peer, notifyContext))
         case .logQuery, .logAnswer, .logCopy, .logKept, .copyQuery:
             let actions = executor.logs.received(
                 message, from: peer, table, membership, &queryCounter, at: now)
@@ -110,6 +112,7 @@ extension Node {
     mutating func shareFeatures(_ peers: [NodeID]) {
         perform(content.peersChanged(peers, membership, at: now))
         perform(dispatcher.limits.peersChanged(content.features.peers(with: .release3), at: now))
+        perform(notifier.peersChanged(content.features.peers(with: .release7), at: now))
     }
 
     /// The lowest feature level that a joining node must support.

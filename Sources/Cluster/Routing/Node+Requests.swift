@@ -35,13 +35,22 @@ extension Node {
                 try dispatcher.submit(spec, as: task, ack: ack, for: id, admission, using: &random))
         case .schedule(let request):
             perform(try dispatcher.serve(request, for: id, admission, &clock, using: &random))
-        case .cancel(let task): perform(try dispatcher.cancel(task, for: id, admission))
-        case .cancelMember(let chunk):
+        case .cancel(let task, let author):
+            perform(try dispatcher.cancel(task, by: author, for: id, admission))
+        case .update(let task, let update):
+            perform(try dispatcher.update(task, update, for: id, admission))
+        case .cancelMember(let chunk, let author):
+            let close = try dispatcher.arrays.cancel(member: chunk, by: author, table, lock)
+            perform(close + [.reply(id, .accepted)])
+        case .cancelMatching(let filter, let submitter, let author):
             perform(
-                try dispatcher.arrays.cancel(member: chunk, table, lock) + [.reply(id, .accepted)])
-        case .cancelMatching(let filter, let submitter):
-            perform(
-                try dispatcher.cancelAll(filter, of: submitter, for: id, admission, &queryCounter))
+                try dispatcher.cancelAll(
+                    filter, of: submitter, by: author, for: id, admission, &queryCounter))
+        case .setDestination(let recipient, let destination):
+            if lifecycle.hasHandedOver { throw .leavingNode }
+            perform(try notifier.set(destination, of: recipient, for: id, notifyContext))
+        case .testDestination(let recipient):
+            perform(try notifier.test(recipient, for: id, notifyContext))
         case .changeLimits(let change):
             perform(try dispatcher.changeLimits(change, for: id, admission))
         case .nameImage(let name, let digest, let size, let author):

@@ -56,7 +56,10 @@ extension Node {
                 supervisor(.end(claim, because: .canceled))
             }
             // Dequeue a task that this node holds, even if a duplicate daemon reported it as lost.
-            if executor.supervisor.answersFor(claim) { return dispatcher.scheduler.withdraw(task) }
+            if executor.supervisor.answersFor(claim) {
+                dispatcher.scheduler.withdraw(task)
+                return updateClaim(on: task)
+            }
             if let row = executor.lease.lostAttempt(of: record) {
                 return table(.writeAttempt(task, row))
             }
@@ -69,6 +72,16 @@ extension Node {
             of: record.resumingSpec, [task], for: task, since: now, replica.table, membership,
             content, at: now
         )
+    }
+
+    /// Applies a task's updates to the claim that this node holds on it, if any.
+    mutating func updateClaim(on task: TaskID) {
+        guard let record = table.record(task), record.updates != nil else { return }
+        let keepers = RoomKeepers(
+            holders: dispatcher.scheduler.holders, table: table, membership: membership,
+            now: wallTime)
+        let favored = dispatcher.scheduler.keptRoom.map { dispatcher.arrays.owner(of: $0.task) }
+        perform(dispatcher.updates.review(record, executor.supervisor, keepers, keptFor: favored))
     }
 
     mutating func reconsiderOpenTasks() {

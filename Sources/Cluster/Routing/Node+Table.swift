@@ -26,6 +26,7 @@ extension Node {
             content.folders.taskChanged(task, replica.table)
             perform(executor.supervisor.taskStored(task, replica.table))
             perform(dispatcher.writes.storedLocally(task, replica.table))
+            updateClaim(on: task)
             supervisor(.startIfReady(task))
         case .refusedLocally(let task):
             content.folders.taskChanged(task, replica.table)
@@ -68,7 +69,8 @@ extension Node {
         let record = table.record(task)
         if let record {
             executor.logs.taskChanged(record)
-            perform(content.features.note(record.spec))
+            let isUpdated = record.updates?.changesSpec == true
+            perform(content.features.note(record.spec, isUpdated: isUpdated))
             // A node without a session may not know the members' versions yet.
             if table.forbidsOverlap(of: record), lock.mayAcquire {
                 perform(content.features.noteForbiddenOverlap())
@@ -77,5 +79,6 @@ extension Node {
         executor.supervisor.taskChanged(task, record, at: now)
         membership.requiredFeatures = requiredFeatures
         perform(dispatcher.index(task, replica.table, at: now))
+        notifier.taskChanged(task, record)
     }
 }

@@ -51,6 +51,8 @@ package enum NodeEffect: Sendable {
     case checkSystemFiles([String])
     /// Find a free TCP port on this machine for a task's rank 0, and answer `portFound` if there is one.
     case findPort(ContainerID)
+    /// Post a message to a user's chat service; always answered by `posted`.
+    indirect case post(PostID, Destination, String)
     /// Answer a client's request.
     case reply(RequestID, NodeReply)
     /// Exit the process with this error; the node emits no further effects.

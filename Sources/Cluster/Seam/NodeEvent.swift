@@ -35,6 +35,8 @@ package enum NodeEvent: Sendable {
     case systemFilesChecked(missing: [String])
     /// A free TCP port for a task's rank 0; the answer to `findPort`.
     case portFound(ContainerID, UInt16)
+    /// The answer to `post`; `nil` if the service has accepted the message.
+    indirect case posted(PostID, PostFailure?)
     /// The machine's measured load; sent at least every few seconds.
     case pressure(MachinePressure)
     /// Time for the checks that have no deadline; sent every few seconds.

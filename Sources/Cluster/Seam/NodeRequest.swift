@@ -9,14 +9,16 @@ package enum NodeRequest: Sendable {
     /// same answer, and one with another spec is refused (`conflict`).
     indirect case submit(TaskSpec, id: TaskID?, ack: AckLevel)
     /// Cancel a task; answered by `accepted` once the request is on this node's disk.
-    case cancel(TaskID)
+    case cancel(TaskID, by: String? = nil)
+    /// Change a task's settings; answered by `accepted` once that is on this node's disk.
+    indirect case update(TaskID, TaskUpdate)
     /// Try to cancel a waiting array member that has its own chunk; answered by `accepted` at once.
     ///
     /// The chunk's status shows whether a node claimed it first.
-    case cancelMember(ChunkID)
+    case cancelMember(ChunkID, by: String? = nil)
     /// Cancel every unfinished task and array that matches the filter; answered by `canceled` once
     /// the cancellations are on this node's disk.
-    case cancelMatching(TaskFilter, submitter: String? = nil)
+    case cancelMatching(TaskFilter, submitter: String? = nil, by: String? = nil)
     /// Add, change or remove a schedule.
     indirect case schedule(ScheduleRequest)
     /// Send a signal to a running task, wherever it runs; answered by `accepted` once its node has it.
@@ -94,6 +96,11 @@ package enum NodeRequest: Sendable {
     indirect case drain(NodeID, DrainCommand)
     /// Set or unset limits of a submitter; answered by `accepted` once that is on this node's disk.
     case changeLimits(LimitChange)
+    /// Set or remove where a recipient's messages go; answered by `accepted` once that is on this
+    /// node's disk.
+    indirect case setDestination(Recipient, Destination?)
+    /// Send a test message from this node; answered by `posted`.
+    indirect case testDestination(Recipient)
     /// The daemon is about to stop: take no more work; running tasks go on. Answered by `accepted`.
     case shutDown
     /// The machine is about to stop: take no more work, and stop all tasks. Answered by `accepted`.

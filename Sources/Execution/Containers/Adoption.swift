@@ -63,10 +63,11 @@ enum Adoption {
         actions += allocation.checkpointing
         if allocation.pauses, !context.isLeaseHeld { actions.append(.container(id, .pause)) }
         guard allocation.endCause == nil else { return .resume(allocation, actions) }
-        if let timeout = allocation.spec.timeout {
-            let due = context.now + timeout - min(runTime, timeout)
-            actions.append(.timer(.supervisor(.timedOut(id)), due: due))
-        }
+        allocation.runningSince = context.now - min(runTime, TaskUpdate.timeLimitMax)
+        allocation.isLimitChanged = record.updates?.answer != nil
+        // The earlier daemon may have died before the container heard of the new limit.
+        if allocation.isLimitChanged { actions += allocation.timerInside }
+        actions += allocation.setTimer(at: context.now)
         if record.isCancelRequested { actions.append(.supervisor(.end(id, because: .canceled))) }
         return .resume(allocation, actions)
     }

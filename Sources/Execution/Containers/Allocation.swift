@@ -84,6 +84,14 @@ package struct Allocation: Sendable {
     package var pause = PauseState()
     /// Whether the task asks to be paused, but this node has no cgroup freezer.
     var lacksFreezer = false
+    /// When the program started, by the monotonic clock.
+    package var runningSince: Instant?
+    /// When the program reaches its timeout.
+    var timeoutDue: Instant?
+    /// Whether the time limit may differ from the one that the container was created with.
+    var isLimitChanged = false
+    /// Whether the timer inside the container, if there is one, can be given a new limit.
+    package var followsTimeLimit = true
 
     /// How many signals are queued for a program; more are dropped.
     static let signalsMax = 8
@@ -124,10 +132,34 @@ package struct Allocation: Sendable {
         (phase, started, signals) = (.running, context.wallTime, [])
         actions += AttemptReport(self, context).row(.running)
         actions += StageTimes.started(self, context) + checkpointing
-        if let timeout = spec.timeout {
-            actions.append(.timer(.supervisor(.timedOut(id)), due: context.now + timeout))
-        }
-        return actions
+        runningSince = context.now
+        // The limit may have changed since the container was created.
+        if isLimitChanged { actions += timerInside }
+        return actions + setTimer(at: context.now)
+    }
+
+    /// Takes over a task's updated settings, with the time limit that this node has decided on.
+    mutating func update(to updated: TaskSpec, timeLimit: Duration?, at now: Instant) -> [Action] {
+        (claim.spec.priority, claim.spec.firstSince) = (updated.priority, updated.firstSince)
+        claim.spec.isHeld = updated.isHeld
+        guard timeLimit != spec.timeLimit else { return [] }
+        (claim.spec.timeLimit, isLimitChanged) = (timeLimit, true)
+        return phase == .running ? timerInside + setTimer(at: now) : []
+    }
+
+    /// Sets the timer for the timeout of a program that runs.
+    mutating func setTimer(at now: Instant) -> [Action] {
+        // A chunk's earlier members may have had more time than its new limit gives them.
+        let startsOver = isLimitChanged && spec.chunk?.hasSeveralMembers == true
+        let start = startsOver ? now : runningSince ?? now
+        timeoutDue = spec.timeout.map { max(start + $0, now) }
+        return timeoutDue.map { [.timer(.supervisor(.timedOut(id)), due: $0)] } ?? []
+    }
+
+    /// Gives the time limit to a timer inside the container.
+    var timerInside: [Action] {
+        spec.isSupervisedJob || spec.hasTimerInside
+            ? [.container(id, .setTimeLimit(spec.timeLimit))] : []
     }
 
     /// Passes a signal on, or queues it until the program has started.
@@ -191,6 +223,7 @@ extension Allocation {
             phase: .running)
         if !context.canPause { killInsteadOfPausing() }
         pause = PauseState(resumed: container.resumed)
+        followsTimeLimit = container.followsTimeLimit
         started = row.started
         start = row.reason.start
         (usage, gpus) = (container.usage, GPUMeter(container.devices))

@@ -11,6 +11,7 @@ package enum AttemptReason {
     static let nodeLeft = "its node left the cluster"
     static let nodeDrained = "its node was drained"
     static let nodeShutDown = "its node was shut down"
+    static let held = "it was held before it started"
     static let givenUp = "it was paused, and the cluster gave it up before its node was back"
     static let noFreezer = "; that node cannot pause tasks"
     static let nodeRestarted = "its node restarted"

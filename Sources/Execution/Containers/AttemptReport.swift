@@ -44,7 +44,8 @@ struct AttemptReport {
         case .handedBack:
             ended(.loss, as: .lost, exit: exit, reason: AttemptReason.nodeLeft)
         case .withdrawn:
-            neverRan(reason: drainReason, backoff: .zero)
+            neverRan(
+                reason: allocation.spec.isHeld ? AttemptReason.held : drainReason, backoff: .zero)
         case .preempted(let task): preempted(for: task)
         case .drained:
             ended(.loss, as: .lost, exit: exit, reason: drainReason)
@@ -81,7 +82,8 @@ struct AttemptReport {
         case .handedBack where allocation.phase == .creating:
             neverRan(reason: AttemptReason.nodeLeft, backoff: .zero)
         case .withdrawn:
-            neverRan(reason: drainReason, backoff: .zero)
+            neverRan(
+                reason: allocation.spec.isHeld ? AttemptReason.held : drainReason, backoff: .zero)
         case .preempted(let task): preempted(for: task)
         case .canceled:
             close(.canceled, exit: nil, reason: reason)

@@ -19,6 +19,8 @@ extension ContainerSupervisor {
         case signal(ContainerID, Int32)
         /// Start the task's container if its attempt row is now on disk.
         case startIfReady(TaskID)
+        /// Take over a task's settings in force, and enforce this time limit.
+        indirect case update(ContainerID, TaskSpec, timeLimit: Duration?)
         /// Stop a container for another task, unless it is ending anyway.
         indirect case preempt(Preemption)
         /// Create a preemptor's container, if its victims have ended.

@@ -25,6 +25,8 @@ package enum NodeReply: Sendable {
     case canceled([TaskID])
     /// The request is done or in progress.
     case accepted
+    /// The test message was posted; `nil` if the service has accepted it.
+    case posted(PostFailure?)
     /// An excerpt of a task's log. If `attempt` is `nil`, the task has not run yet, and the client
     /// should retry from the same cursor.
     case log(LogChunk, attempt: FencingToken?)

@@ -34,6 +34,8 @@ package struct WaitReason: Hashable, Sendable {
         case turn
         /// A task that this one depends on has not ended.
         case parents
+        /// Somebody holds the task back.
+        case held
         /// The start time has not come.
         case startTime = "start_time"
         /// The task's schedule holds it back.

@@ -49,6 +49,8 @@ package enum PeerMessage {
     case limits(ArraySlice<UInt8>)
     /// A `DataMessage`; only for peers with `FeatureLevel.release6`.
     case data(ArraySlice<UInt8>)
+    /// A message that replicates where submitters' notifications go.
+    case destinations(ArraySlice<UInt8>)
 
     /// A request to read another node's log.
     package struct LogQuery {
@@ -93,6 +95,7 @@ package enum PeerMessage {
         case drain = 57
         case limits = 78
         case data = 79
+        case destinations = 80
     }
 
     /// The longest time for which a peer's log query may wait for new output.
@@ -125,6 +128,7 @@ package enum PeerMessage {
         case .drain(let bytes): return PeerMessage.wrap(.drain, bytes)
         case .limits(let bytes): return PeerMessage.wrap(.limits, bytes)
         case .data(let bytes): return PeerMessage.wrap(.data, bytes)
+        case .destinations(let bytes): return PeerMessage.wrap(.destinations, bytes)
         case .logQuery(let query):
             writer.byte(Kind.logQuery.rawValue)
             writer.varint(query.read.value)
@@ -204,6 +208,7 @@ package enum PeerMessage {
         case .drain: self = .drain(reader.rest())
         case .limits: self = .limits(reader.rest())
         case .data: self = .data(reader.rest())
+        case .destinations: self = .destinations(reader.rest())
         case .logQuery:
             let read = LogReadID(try reader.varint())
             let container = try ContainerID(from: &reader)

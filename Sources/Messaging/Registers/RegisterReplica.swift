@@ -89,7 +89,7 @@ package struct RegisterReplica<Map: RegisterMap>: Sendable {
     /// Once the write is durable, `persisted` returns `request`, so that the client can be
     /// answered.
     package mutating func write(
-        _ rows: [Map.Row], for request: RequestID, using random: inout SeededGenerator
+        _ rows: [Map.Row], for request: RequestID?, using random: inout SeededGenerator
     ) -> [Output] {
         for row in rows { _ = map.join(row) }
         return save(rows.map(Map.key), for: request)

@@ -9,10 +9,12 @@ package struct ArraySpec: Hashable, Sendable {
     /// The number of array members per chunk; the last chunk may have fewer.
     package var chunkSize = 1
     /// How many chunks may run at once.
-    package var parallelMax = 4_096
+    package var parallelMax = usualParallelMax
     /// The array stops when this many array members have failed or were lost.
     package var failuresMax = 1_000
 
+    /// The default of `parallelMax`.
+    package static let usualParallelMax = 4_096
     /// The sizes that a chunk may have.
     package static let chunkSizes = 1...1_024
     /// The valid values of `parallelMax`, capped because stopping an array must close each running

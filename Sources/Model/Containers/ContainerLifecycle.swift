@@ -21,6 +21,8 @@ package enum ContainerCommand: Hashable, Sendable {
     case resume
     /// Keep the container's exec sessions open: an outage has cut off their clients.
     case holdSessions
+    /// Give a new time limit to the timer inside the container; `nil` for none.
+    case setTimeLimit(Duration?)
     /// Delete an ended program's changes to its root file system, but keep its exit status on disk.
     /// Idempotent.
     case removeLayer
@@ -41,7 +43,8 @@ package enum EndCause: Hashable, Sendable {
     case handedBack
     /// The node is being drained: the task goes back into the queue.
     case drained
-    /// The node is being drained, and the program never started: not counted as an attempt.
+    /// The node is being drained or the task is held, and the program never started: not counted as
+    /// an attempt.
     case withdrawn
     /// The lease ended, or another node turned out to hold the claim.
     case forfeited
@@ -179,6 +182,8 @@ package struct AdoptedContainer: Hashable, Sendable {
     package var devices: [Device] = []
     /// When the container was last thawed, by this machine's clock.
     package var resumed: WallTime?
+    /// Whether the timer inside the container follows `setTimeLimit`; not if it is from 0.6.0.
+    package var followsTimeLimit = false
 
     /// Makes a report on a found container.
     package init(

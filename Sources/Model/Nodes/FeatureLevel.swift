@@ -22,8 +22,10 @@ package struct FeatureLevel: Hashable, Comparable, Sendable {
     package static let release5 = FeatureLevel(6)
     /// The messages and fields that are new in release 0.6.0.
     package static let release6 = FeatureLevel(7)
+    /// The messages and fields that are new in release 0.7.0.
+    package static let release7 = FeatureLevel(8)
     /// The level of this software.
-    package static let current = release6
+    package static let current = release7
 
     package init(_ value: UInt32) {
         self.value = value

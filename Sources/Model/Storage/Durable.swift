@@ -32,6 +32,8 @@ package enum DurableSpace: UInt8, CaseIterable, Comparable, Sendable {
     case limits = 10
     /// The versions of each data set, by name.
     case data = 11
+    /// Where each submitter's messages go, and how the last delivery went.
+    case destinations = 12
 
     package static func < (left: DurableSpace, right: DurableSpace) -> Bool {
         left.rawValue < right.rawValue

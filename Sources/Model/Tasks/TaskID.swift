@@ -37,3 +37,8 @@ public struct TaskID: Hashable, Comparable, Sendable, CustomStringConvertible {
     @inlinable
     public static func == (left: TaskID, right: TaskID) -> Bool { left.value == right.value }
 }
+
+extension TaskID {
+    /// The short form that lists, messages and the dashboard show: the last twelve digits.
+    package var shortText: String { String(description.suffix(12)) }
+}

@@ -1,4 +1,4 @@
-/// What a user asked to be run; written once at submission and never changed.
+/// What a user asked to be run; written once at submission, with later updates stored beside it.
 package struct TaskSpec: Hashable, Sendable {
     /// The program and its arguments; if empty, the image's default command runs.
     package var command: [String]
@@ -102,6 +102,16 @@ package struct TaskSpec: Hashable, Sendable {
     package var account: UnixAccount?
     /// The scheduling priority, in the range `priorities`; higher values start first.
     package var priority: Int32 = 0
+    /// When the task was put ahead of its submitter's other tasks; the latest goes first.
+    package var firstSince: WallTime?
+    /// Whether the task must not start until it is released.
+    package var isHeld = false
+    /// The most that an array's `parallelMax` may be raised to; `nil` for the submitted value.
+    ///
+    /// Nodes use this bound to tell that a stopped array has ended, so it can never change.
+    package var parallelCeiling: UInt32?
+    /// The events that the submitter is told of; `nil` for the usual ones.
+    package var notify: NotifyEvents?
     /// Whether the task may be stopped and requeued for a task that takes precedence.
     package var isPreemptible = false
     /// The task's earliest start time.
@@ -174,6 +184,10 @@ package struct TaskSpec: Hashable, Sendable {
         .flag(133, \.hasLocalChanges),
         .list(134, \.data, of: .codable, max: DataMount.countMax),
         .list(135, \.dataHolders, of: .codable, max: dataHoldersMax),
+        .flag(136, \.isHeld),
+        .optional(137, \.firstSince, .codable),
+        .optional(138, \.parallelCeiling, .varint32),
+        .optional(139, \.notify, .codable),
     ]
 
     /// The default for how long the cluster waits for a paused attempt.

@@ -110,7 +110,7 @@ package struct TaskStatus: Hashable, Sendable {
     package var id: TaskID
     /// The task's state, derived from its outcome, cancel request and attempts.
     package var state: TaskState
-    /// The submitted spec.
+    /// The spec in force.
     package var spec: TaskSpec
     /// The node of the task's newest attempt.
     package var node: NodeID?
@@ -168,4 +168,6 @@ package struct TaskStatus: Hashable, Sendable {
     package var ranks: [RankStatus] = []
     /// The state of each of the task's dependencies.
     package var dependencies: [DependencyStatus] = []
+    /// Who has changed or canceled the task, oldest first.
+    package var changes: [TaskChange] = []
 }

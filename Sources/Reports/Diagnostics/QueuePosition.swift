@@ -30,28 +30,19 @@ struct QueuePosition {
         of record: TaskRecord, _ table: TaskTable, _ arrays: TaskArrays, _ gate: StartGate,
         _ holders: HolderIndex, _ membership: Membership
     ) {
-        /// How many queued tasks a record stands for: 1 for a plain task, the number of queued
-        /// members for an array, and 0 for a chunk.
-        func waitingCount(_ record: TaskRecord) -> Int {
-            guard record.state == .queued, !record.isCancelRequested, record.kind.owner == nil,
-                record.kind.hasState, !gate.holdsBack(record)
-            else { return 0 }
-            guard let array = arrays.report(record.id) else { return 1 }
-            return array.obstacle == nil ? array.status.counts[.queued] ?? 0 : 0
-        }
         guard record.state == .queued,
-            let task = table.record(record.queueID), waitingCount(task) > 0
+            let task = table.record(record.queueID), Self.waitingCount(of: task, arrays, gate) > 0
         else { return nil }
         let key = QueueKey(task.spec)
         var equals: [String: Int] = [:]
         for other in table.records where other.spec.priority >= key.priority {
-            let count = waitingCount(other)
+            let count = Self.waitingCount(of: other, arrays, gate)
             guard count > 0 else { continue }
             if other.spec.priority > key.priority {
                 higherCount += count
-            } else if QueueKey(other.spec) != key {
+            } else if QueueKey(other.spec).submitter != key.submitter {
                 equals[QueueKey(other.spec).submitter, default: 0] += count
-            } else if (Self.start(of: other), other.id) < (Self.start(of: task), task.id) {
+            } else if Self.order(of: other) < Self.order(of: task) {
                 olderCount += count
             }
         }
@@ -85,8 +76,21 @@ struct QueuePosition {
         return parts.isEmpty ? nil : parts.joined(separator: "; ")
     }
 
-    private static func start(of record: TaskRecord) -> WallTime {
-        max(record.submitted, record.spec.notBefore ?? record.submitted)
+    /// How many queued tasks a record stands for: 1 for a plain task, the number of queued members
+    /// for an array, and 0 for a chunk.
+    static func waitingCount(of record: TaskRecord, _ arrays: TaskArrays, _ gate: StartGate) -> Int
+    {
+        guard record.state == .queued, !record.isCancelRequested, record.kind.owner == nil,
+            record.kind.hasState, !gate.holdsBack(record)
+        else { return 0 }
+        guard let array = arrays.report(record.id) else { return 1 }
+        return array.obstacle == nil ? array.status.counts[.queued] ?? 0 : 0
+    }
+
+    /// The sort key among one submitter's tasks; the lowest starts first.
+    static func order(of record: TaskRecord) -> (Int32, Int64, WallTime, TaskID) {
+        let start = max(record.submitted, record.spec.notBefore ?? record.submitted)
+        return (-record.spec.priority, -QueueKey(record.spec).place, start, record.id)
     }
 
     private static func tasks(_ count: Int, _ kind: String = "") -> String {

@@ -62,6 +62,7 @@ package enum StatusReport {
             isUnconfirmed: record.state.isTerminal && record.outcome == nil,
             submitted: record.submitted, reason: reason.message)
         status.cause = reason.cause
+        status.changes = TaskChange.all(of: record)
         status.nodeName = status.node.flatMap { membership.member($0)?.name }
         (status.token, status.started) = (attempt?.token, attempt?.started)
         status.ended = attempt?.ended ?? record.closed

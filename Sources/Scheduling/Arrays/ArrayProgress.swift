@@ -42,15 +42,29 @@ package struct ArrayProgress: Sendable {
     private var finalCancels: FinalCancels?
     /// A lower bound on the number of failed or lost array members.
     private(set) var certainFailureCount = 0
-    /// Only chunks numbered below this may start, so at most `parallelMax` are unfinished.
+    /// No chunk from this number on can have started on any node, whatever was updated.
     private(set) var gateEnd: Int
+    /// The `--max-parallel` in force.
+    private(set) var throttle: Int
+    /// Only chunks numbered below this may start, so at most `throttle` are unfinished.
+    private(set) var throttleEnd: Int
 
+    /// Starts from no chunks; `spec.parallelMax` is the most that the throttle can be.
     init(_ spec: ArraySpec) {
         self.spec = spec
         gateEnd = min(spec.parallelMax, spec.chunkCount)
+        (throttle, throttleEnd) = (spec.parallelMax, gateEnd)
     }
 
     // MARK: Changes
+
+    /// Sets how many chunks may run at once; returns whether that has changed.
+    mutating func throttle(to count: Int) -> Bool {
+        let count = min(count, spec.parallelMax)
+        guard count != throttle else { return false }
+        (throttle, throttleEnd) = (count, end(from: 0, past: count))
+        return true
+    }
 
     /// Records committed closes; returns whether any is new.
     @discardableResult
@@ -98,7 +112,10 @@ package struct ArrayProgress: Sendable {
                 setFailure(failure, of: number)
             }
         }
-        advanceGate(by: added.reduce(0) { $0 + $1.clamped(to: 0..<gateEnd).count })
+        func advanced(_ gate: Int) -> Int {
+            self.end(from: gate, past: added.reduce(0) { $0 + $1.clamped(to: 0..<gate).count })
+        }
+        (gateEnd, throttleEnd) = (advanced(gateEnd), advanced(throttleEnd))
         return !added.isEmpty || !corrected.isEmpty
     }
 
@@ -267,14 +284,15 @@ package struct ArrayProgress: Sendable {
         if failure == nil { failed.remove(number) } else { failed.insert(number) }
     }
 
-    /// Lets `count` more unfinished chunks start, by moving `gateEnd` past them.
-    private mutating func advanceGate(by count: Int) {
-        var left = count
-        while left > 0, gateEnd < spec.chunkCount {
-            let start = finished.firstMissing(from: gateEnd)
+    /// The number after the first `count` unfinished chunks from `first` on.
+    private func end(from first: Int, past count: Int) -> Int {
+        var (end, left) = (first, count)
+        while left > 0, end < spec.chunkCount {
+            let start = finished.firstMissing(from: end)
             let step = min(left, (finished.first(from: start) ?? spec.chunkCount) - start)
-            gateEnd = start + step
+            end = start + step
             left -= step
         }
+        return end
     }
 }

@@ -71,9 +71,9 @@ package struct ArrayReport {
 
     private var parallelLimit: String? {
         let progress = array.progress
-        guard array.hasUnbegunChunks, progress.begun.firstMissing(from: 0) >= progress.gateEnd
+        guard array.hasUnbegunChunks, progress.begun.firstMissing(from: 0) >= progress.throttleEnd
         else { return nil }
-        return "--max-parallel \(progress.spec.parallelMax) is reached; more members start when "
+        return "--max-parallel \(progress.throttle) is reached; more members start when "
             + "running ones end"
     }
 }

@@ -114,7 +114,7 @@ struct ChunkWindow: Sendable {
     // MARK: Helpers
 
     private mutating func next(below gateEnd: Int, _ begun: NumberSet) -> Int? {
-        while let first = returned.first {
+        while let first = returned.first, first < gateEnd {
             let number = begun.firstMissing(from: first)
             returned.remove(first..<max(number, first + 1))
             if number == first { return number }

@@ -10,6 +10,9 @@ struct MemberCancel {
     /// The array member's chunk, which may not be in the task table yet.
     let chunk: TaskRecord
 
+    /// The longest name in a member's result, which every node keeps.
+    private static let nameSizeBytesMax = 32
+
     /// Validates the cancel; `failureCount` includes the array's other pending cancels.
     init(_ id: ChunkID, _ table: TaskTable, _ lock: LockNode, failureCount: Int) throws(Refusal) {
         guard let chunk = table.chunk(id), let array = table.record(id.array)?.spec.array else {
@@ -34,8 +37,11 @@ struct MemberCancel {
     }
 
     /// The close request for the lock; `nil` unless the array member is queued.
-    var close: LockEvent? {
+    func close(by author: String?) -> LockEvent? {
         guard chunk.state == .queued else { return nil }
-        return .close(chunk.id, nil, .canceledMember, birth: chunk.birth)
+        let outcome = author.map {
+            TaskOutcome(canceledMember: "on request of \($0.cut(toBytes: Self.nameSizeBytesMax))")
+        }
+        return .close(chunk.id, nil, outcome ?? .canceledMember, birth: chunk.birth)
     }
 }

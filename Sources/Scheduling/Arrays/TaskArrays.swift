@@ -60,7 +60,9 @@ package struct TaskArrays: Sendable {
         guard let record = table.record(task) else { return [] }
         switch record.spec.arrayRole {
         case nil: return []
-        case .array(let spec): return arrayChanged(record, spec, table, at: now)
+        case .array(var spec):
+            spec.parallelMax = record.spec.gateWidth
+            return arrayChanged(record, spec, table, at: now)
         case .results(let array, let page):
             modify(array) { $0.update(record.results, number: page, at: now) }
             return []
@@ -124,7 +126,9 @@ package struct TaskArrays: Sendable {
     }
 
     /// Asks the lock to cancel an array member, if it is queued and its array is not stopped.
-    package mutating func cancel(member id: ChunkID, _ table: TaskTable, _ lock: LockNode)
+    package mutating func cancel(
+        member id: ChunkID, by author: String? = nil, _ table: TaskTable, _ lock: LockNode
+    )
         throws(Refusal)
         -> [Action]
     {
@@ -135,7 +139,7 @@ package struct TaskArrays: Sendable {
         }
         let cancel = try MemberCancel(
             id, table, lock, failureCount: array.progress.certainFailureCount + pendingCount)
-        guard let close = cancel.close else { return [] }
+        guard let close = cancel.close(by: author) else { return [] }
         index.closing[cancel.chunk.id] = id
         return [.lock(close)]
     }

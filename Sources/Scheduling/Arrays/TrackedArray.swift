@@ -25,13 +25,15 @@ package struct TrackedArray: Sendable {
     package private(set) var outcome: TaskOutcome?
     /// The outcome that fails the array if a task that it depends on was collected too early.
     private var orphanedOutcome: TaskOutcome?
-    /// Whether its dependencies, or a bulk cancel, keep the array from starting chunks.
+    /// Whether its dependencies, a hold or a bulk cancel keep the array from starting chunks.
     private(set) var isHeldBack = true
     /// The earliest chunk start that this node has seen.
     package private(set) var started: WallTime?
     /// Whether this node has stopped waiting for chunks' results after the last chunk was closed.
     private var hasAllResults = false
     private var isChanged = false
+    /// The queue of the array's chunks, and whether those on offer are in another one.
+    private var line: (key: QueueKey?, isNew: Bool) = (nil, false)
 
     init(
         _ id: TaskID, _ spec: ArraySpec, inputsWait: Duration, mutation: NodeMutation?,
@@ -55,6 +57,9 @@ package struct TrackedArray: Sendable {
         for run in record.summary.runs where progress.close(Range(run.chunks), as: run.end) {
             isNews = true
         }
+        if let array = record.spec.array, progress.throttle(to: array.parallelMax) { isNews = true }
+        let key = QueueKey(record.spec)
+        line = (key, line.isNew || line.key != nil && line.key != key)
         closer.folded()
         if isNews { madeProgress(at: now) }
     }
@@ -171,6 +176,8 @@ package struct TrackedArray: Sendable {
     /// Whether no chunk runs or will start.
     package var isOver: Bool {
         progress.hasEnded || wasNeverRunnable || mutation.isOn(.endsArrayOnFlag) && isCanceled
+            || mutation.isOn(.endsArrayAtThrottle)
+                && progress.closed.firstMissing(from: 0) >= gateEnd
     }
 
     /// Whether this node has the array's final outcome and all its chunks' results.
@@ -210,8 +217,8 @@ package struct TrackedArray: Sendable {
     private var mayStartChunks: Bool { !isHeldBack && !isStopped }
 
     private var gateEnd: Int {
-        guard mutation.isOn(.countsStoppedChunks) else { return progress.gateEnd }
-        return min(progress.spec.parallelMax + progress.closed.count, progress.spec.chunkCount)
+        guard mutation.isOn(.countsStoppedChunks) else { return progress.throttleEnd }
+        return min(progress.throttle + progress.closed.count, progress.spec.chunkCount)
     }
 
     private var hasTooManyFailures: Bool {
@@ -268,7 +275,9 @@ package struct TrackedArray: Sendable {
             step.wake(at: context.soon)
         }
         guard isEligible else { return step.withdrawn = window.withdrawAll() }
-        step.withdrawn = window.withdraw(progress.begun)
+        let isStale = line.isNew || window.offered.first(from: gateEnd) != nil
+        step.withdrawn = isStale ? window.withdrawAll() : window.withdraw(progress.begun)
+        line.isNew = false
         step.waitsToBegin = !context.mayBegin
         step.offered = window.refill(
             count: context.mayBegin ? context.windowCount - window.offered.count : 0,

@@ -44,11 +44,11 @@ package struct DependencyReport {
         }
     }
 
-    /// Which start time and which parents keep a queued task from starting; `nil` when none does.
+    /// Which start time, parents and hold keep a queued task from starting; `nil` when none does.
     package var wait: WaitReason? {
         guard record.state == .queued, !record.isCancelRequested else { return nil }
         if let scheduleObstacle { return WaitReason(.schedule, scheduleObstacle) }
-        let parents = awaitedParents.map { WaitReason(.parents, $0) }
+        let parents = WaitReason(allOf: [awaitedParents.map { WaitReason(.parents, $0) }, hold])
         guard let time = gate.delays.awaitedTime(of: record) else { return parents }
         let start = WaitReason(
             .startTime, "the task waits until \(time.secondsText)",
@@ -57,6 +57,14 @@ package struct DependencyReport {
             WaitReason(.startTime, $0, remedy: "synchronize the nodes' clocks")
         }
         return WaitReason(allOf: [start, parents, clock])
+    }
+
+    private var hold: WaitReason? {
+        guard record.spec.isHeld else { return nil }
+        let author = record.updates?[.hold].map { " by \($0.author)" } ?? ""
+        return WaitReason(
+            .held, "the task is held\(author)",
+            remedy: "run: client update \(record.listedID.shortText) --release")
     }
 
     private var awaitedParents: String? {

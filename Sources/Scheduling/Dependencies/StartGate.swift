@@ -9,7 +9,7 @@ package import Table
 /// Holds back the tasks that must not start, and closes those that never will.
 ///
 /// A task is held back by its dependencies (`DependencyGraph`), by its start time (`DelayedStarts`),
-/// or for a few seconds by a bulk cancel (`CancelHolds`).
+/// by a user's hold, or for a few seconds by a bulk cancel (`CancelHolds`).
 package struct StartGate: Sendable {
     /// A bulk cancel's request to the gate.
     package enum Command {
@@ -166,6 +166,7 @@ package struct StartGate: Sendable {
     package func holdsBack(_ record: TaskRecord) -> Bool {
         verdict(of: record) != .met || holds.contains(record)
             || delays.awaitedTime(of: record) != nil && !mutation.isOn(.ignoresStartTime)
+            || record.awaitsRelease && !mutation.isOn(.startsHeldTasks)
     }
 
     /// Whether the scheduler may claim a task, to run it or to close it.
@@ -245,5 +246,14 @@ extension TaskTable {
     func reconsiderWithChunks(_ task: TaskID) -> [Action] {
         [.reconsider(task)]
             + chunkRows(of: task).filter { $0.outcome == nil }.map { .reconsider($0.id) }
+    }
+}
+
+extension TaskRecord {
+    /// Whether a hold keeps the task from being claimed; not if a claim could only close it as lost.
+    fileprivate var awaitsRelease: Bool {
+        guard spec.isHeld else { return false }
+        return state == .queued
+            || latestAttempt.map { spec.runsAgain(after: .loss, $0.count) } == true
     }
 }

@@ -115,7 +115,10 @@ struct Preemptor: Sendable {
         let lowest = max(rules.running.map(\.key.priority).min() ?? .max, priorityMin)
         let lines = queue.keys.enumerated().filter { $1.priority >= lowest && $1 != .closing }
             .map { (line: $0, key: $1, share: shares.share(of: $1.submitter)) }
-            .sorted { ($1.key.priority, $0.share, $0.line) < ($0.key.priority, $1.share, $1.line) }
+            .sorted {
+                ($1.key.priority, $0.share, $0.key.submitter, $1.key.place, $0.line)
+                    < ($0.key.priority, $1.share, $1.key.submitter, $0.key.place, $1.line)
+            }
         for (line, key, share) in lines.prefix(Preemptor.linesMax) {
             // Only tasks that outrank the task for which room is kept may preempt.
             let kept = rules.stealer.keptRoom.flatMap {
@@ -204,17 +207,21 @@ struct Preemptor: Sendable {
             queue.keys[$0].submitter == key.submitter && queue.keys[$0] != .closing
         }
         guard ripe <= now, sharePauseEnd <= now, !rules.rivals(of: key).isEmpty,
-            own.allSatisfy({ queue.keys[$0].priority <= key.priority })
+            own.allSatisfy({
+                queue.keys[$0].priority <= key.priority && !queue.keys[$0].isPut(before: key)
+            })
         else { return nil }
-        let oldest = own.filter { queue.keys[$0].priority == key.priority }
-            .flatMap { queue.queues[$0].first(Preemptor.searchCount) }
-            .filter { queue.isWithinLimit($0.task) }
-            .compactMap { waiter in
-                arrays.candidate(waiter.task, rules.table).map {
-                    (waiter, age: ($0.submitted, $0.spec.chunk?.number ?? 0, $0.id))
-                }
+        let oldest = own.filter {
+            queue.keys[$0].priority == key.priority && queue.keys[$0].place == key.place
+        }
+        .flatMap { queue.queues[$0].first(Preemptor.searchCount) }
+        .filter { queue.isWithinLimit($0.task) }
+        .compactMap { waiter in
+            arrays.candidate(waiter.task, rules.table).map {
+                (waiter, age: ($0.submitted, $0.spec.chunk?.number ?? 0, $0.id))
             }
-            .min { $0.age < $1.age }?.0
+        }
+        .min { $0.age < $1.age }?.0
         guard let oldest, queue.key(of: oldest.task) == key, !oldest.isBackingOff,
             oldest.since + timing.shareWait <= now
         else { return nil }

@@ -10,7 +10,7 @@ struct LineOrder: Sendable {
     struct Entry: Sendable {
         /// The queue's index in `QueueLines`.
         let line: Int
-        let priority: Int32
+        let key: QueueKey
         /// When the queue's oldest fitting task began to wait.
         let since: Instant
         /// What the oldest fitting task reserves.
@@ -21,6 +21,8 @@ struct LineOrder: Sendable {
         fileprivate let account: Int
         /// For how many ageing steps the submitter's other queues were served instead of this one.
         fileprivate var age = 0
+
+        var priority: Int32 { key.priority }
     }
 
     private struct Account: Sendable {
@@ -75,7 +77,7 @@ struct LineOrder: Sendable {
             }
             entries.append(
                 Entry(
-                    line: line, priority: key.priority, since: oldest.since,
+                    line: line, key: key, since: oldest.since,
                     resources: oldest.resources,
                     isOverdue: oldest.notBefore + contention.overdueAfter <= now,
                     account: accounts.count - 1))
@@ -118,7 +120,11 @@ struct LineOrder: Sendable {
         // `highest`, and pick the one with the greatest age.
         let lifted = entries[best...].prefix { $0.account == highest.account }
             .filter { Int($0.priority) + $0.age >= Int(highest.priority) }
-        return lifted.max { ($0.age, $0.priority, $1.since) < ($1.age, $1.priority, $0.since) }
+        if let put = lifted.last(where: { $0.key.isPut(before: highest.key) }) { return put }
+        return lifted.max {
+            ($0.age, $0.priority, $0.key.place, $1.since)
+                < ($1.age, $1.priority, $1.key.place, $0.since)
+        }
     }
 
     /// A submitter's share, with the claims of this pass.
@@ -126,7 +132,8 @@ struct LineOrder: Sendable {
 
     /// Whether the queue `entry` outranks the task for which room is kept.
     func outranks(_ entry: Entry, _ kept: KeptRoom) -> Bool {
-        kept.isOutranked(byPriority: entry.priority, share: share(of: entry), shares)
+        entry.key.isPut(before: kept.key)
+            || kept.isOutranked(byPriority: entry.priority, share: share(of: entry), shares)
     }
 
     /// The priority of queue `key` after ageing, if the queue would be served before `next` when
@@ -136,7 +143,8 @@ struct LineOrder: Sendable {
         let lineAge = shares.ageing.age(
             of: key.submitter, priority: key.priority, waitingSince: since)
         if key.submitter == accounts[next.account].submitter {
-            let isAhead = Int(key.priority) + lineAge >= Int(next.priority)
+            let isAhead =
+                Int(key.priority) + lineAge >= Int(next.priority) && !next.key.isPut(before: key)
             return isAhead ? max(Int(key.priority), level(of: next)) : nil
         }
         let age = shares.ageing.age(of: key.submitter, waitingSince: since)

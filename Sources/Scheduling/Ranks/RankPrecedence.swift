@@ -110,7 +110,10 @@ struct RankPrecedence: Sendable {
         -> Bool
     {
         if line.priority > level { return true }
-        guard line.submitter != key.submitter else { return since < instant(of: submitted) }
+        guard line.submitter != key.submitter else {
+            return line.isPut(before: key)
+                || !key.isPut(before: line) && since < instant(of: submitted)
+        }
         // Ordering by share alone would starve this task, since other submitters' shares fall as
         // nodes empty to make room for it. So each other submitter may overtake it only once,
         // unless that submitter's share is under half of `wideShare`.

@@ -18,10 +18,11 @@ struct RankQueue: Sendable {
     private var lines: [QueueKey: [Place]] = [:]
     private var places: [TaskID: (key: QueueKey, place: Place)] = [:]
 
-    /// Adds a task, unless it is queued already.
+    /// Adds a task, or moves it to the queue that it has been given.
     mutating func insert(_ task: TaskRecord) {
-        guard places[task.id] == nil else { return }
         let (key, place) = (QueueKey(task.spec), Place(submitted: task.submitted, task: task.id))
+        guard places[task.id]?.key != key else { return }
+        remove(task.id)
         places[task.id] = (key, place)
         let index = lines[key]?.partitionPoint { $0 < place } ?? 0
         lines[key, default: []].insert(place, at: index)
@@ -39,9 +40,22 @@ struct RankQueue: Sendable {
 
     /// The first `windowCount` tasks of each queue, sorted by priority, submission time and ID, so
     /// that all nodes get the same order.
+    ///
+    /// A task with `--first` takes the earliest position that its submitter has at its priority.
     func window(_ table: TaskTable) -> [TaskRecord] {
-        lines.flatMap { key, line in line.prefix(Self.windowCount).map { (-key.priority, $0) } }
-            .sorted { $0 < $1 }.compactMap { table.record($1.task) }
+        let all = lines.flatMap { key, line in line.prefix(Self.windowCount).map { (key, $0) } }
+            .sorted { (-$0.0.priority, $0.1) < (-$1.0.priority, $1.1) }
+        var tasks = all.map(\.1.task)
+        let groups = Dictionary(grouping: all.indices) {
+            QueueKey(submitter: all[$0].0.submitter, priority: all[$0].0.priority)
+        }
+        for positions in groups.values {
+            let sources = positions.sorted { (all[$1].0.place, $0) < (all[$0].0.place, $1) }
+            for (position, source) in zip(positions, sources) {
+                tasks[position] = all[source].1.task
+            }
+        }
+        return tasks.compactMap(table.record)
     }
 }
 

@@ -16,7 +16,8 @@ struct BulkCancels: Sendable {
 
     /// Starts a bulk cancel; `peers` are the reachable peers that support `CancelHolds`.
     mutating func start(
-        _ filter: TaskFilter, of submitter: String?, for request: RequestID, number: UInt64,
+        _ filter: TaskFilter, of submitter: String?, by author: TaskUpdates? = nil,
+        for request: RequestID, number: UInt64,
         peers: [NodeID],
         hasOlderPeers: Bool, _ holds: CancelHolds, _ table: TaskTable, at now: Instant
     ) throws(Refusal) -> [Action] {
@@ -33,8 +34,7 @@ struct BulkCancels: Sendable {
         guard let last = table.tasks.lastKey else { return [.reply(request, .canceled([]))] }
         cancels[number] = BulkCancel(
             CancelSelection(number: number, filter: filter, lastTask: last, submitter: submitter),
-            for: request,
-            peers: peers, hasOlderPeers: hasOlderPeers, at: now)
+            by: author, for: request, peers: peers, hasOlderPeers: hasOlderPeers, at: now)
         return advance(number, table, at: now)
     }
 
@@ -84,6 +84,7 @@ private struct BulkCancel: Sendable {
     private static let holdTimeMax: Duration = .seconds(60)
 
     private let selection: CancelSelection
+    private let author: TaskUpdates?
     private let request: RequestID
     private let peers: [NodeID]
     private let hasOlderPeers: Bool
@@ -102,10 +103,12 @@ private struct BulkCancel: Sendable {
     private var lastClose: TaskID?
 
     init(
-        _ selection: CancelSelection, for request: RequestID, peers: [NodeID], hasOlderPeers: Bool,
+        _ selection: CancelSelection, by author: TaskUpdates?, for request: RequestID,
+        peers: [NodeID], hasOlderPeers: Bool,
         at now: Instant
     ) {
         self.selection = selection
+        self.author = author
         self.request = request
         self.peers = peers
         self.hasOlderPeers = hasOlderPeers
@@ -187,7 +190,7 @@ private struct BulkCancel: Sendable {
         let (tasks, queued) = (records.map(\.id), records.filter(\.isClosedByCancel).map(\.id))
         unstored += tasks
         lastClose = queued.last ?? lastClose
-        return [.table(.cancelAll(tasks)), .gate(.close(queued))]
+        return [.table(.cancelAll(tasks, by: author)), .gate(.close(queued))]
     }
 
     private mutating func enter(_ phase: Phase, at now: Instant) {

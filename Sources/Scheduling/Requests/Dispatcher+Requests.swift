@@ -32,6 +32,12 @@ package struct AdmissionContext {
     var isActive: Bool { moment.isActive }
     var now: Instant { moment.now }
     fileprivate var features: FeatureGate { content.features }
+
+    /// The register that says who cancels a task; `nil` while some node is too old for it.
+    fileprivate func cancel(by author: String?) -> TaskUpdates? {
+        guard let author, features.isOpen(.release7) else { return nil }
+        return TaskUpdates(canceledBy: author, at: moment.wall)
+    }
 }
 
 /// Handles clients' changes to tasks, schedules and limits.
@@ -74,24 +80,42 @@ extension Dispatcher {
     }
 
     /// Records a request to cancel a task.
-    package mutating func cancel(_ task: TaskID, for id: RequestID, _ context: AdmissionContext)
-        throws(Refusal) -> [Action]
-    {
+    package mutating func cancel(
+        _ task: TaskID, by author: String? = nil, for id: RequestID, _ context: AdmissionContext
+    ) throws(Refusal) -> [Action] {
         try context.table.record(task)?.spec.checkCanceledAlone()
         return try writes.cancel(
-            task, for: id, context.table, hasHandedOver: context.hasHandedOver,
-            hasPeers: context.hasPeers, at: context.now)
+            task, by: context.cancel(by: author), for: id, context.table,
+            hasHandedOver: context.hasHandedOver, hasPeers: context.hasPeers, at: context.now)
+    }
+
+    /// Changes a task's settings; the client is answered once this node's disk holds that.
+    package mutating func update(
+        _ task: TaskID, _ update: TaskUpdate, for id: RequestID, _ context: AdmissionContext
+    ) throws(Refusal) -> [Action] {
+        if let refusal = context.features.refusal(of: .release7, to: "update a task") {
+            throw refusal
+        }
+        if context.hasHandedOver { throw .leavingNode }
+        guard let record = context.table.record(task) else { throw .noSuchTask(task) }
+        let wall = context.moment.wall
+        try update.check(record, context.table, at: wall)
+        if update.isFirst == true { try checkFirstCount(of: record.spec) }
+        let registers = TaskUpdates(update, after: record.updates ?? TaskUpdates(), at: wall)
+        guard registers.changesSpec else { throw Refusal(.invalid, "the update changes nothing") }
+        return try writes.update(task, registers, for: id, context.table)
     }
 
     /// Cancels every task that matches.
     package mutating func cancelAll(
-        _ filter: TaskFilter, of submitter: String?, for id: RequestID, _ context: AdmissionContext,
-        _ counter: inout QueryCounter
+        _ filter: TaskFilter, of submitter: String?, by author: String?, for id: RequestID,
+        _ context: AdmissionContext, _ counter: inout QueryCounter
     ) throws(Refusal) -> [Action] {
         if context.hasHandedOver { throw .leavingNode }
         let peers = context.features.peers(with: submitter == nil ? .arrays : .schedules)
         return try bulkCancels.start(
-            filter, of: submitter, for: id, number: counter.next(), peers: peers,
+            filter, of: submitter, by: context.cancel(by: author), for: id, number: counter.next(),
+            peers: peers,
             hasOlderPeers: peers.count < context.peerCount, gate.holds, context.table,
             at: context.now)
     }
@@ -152,8 +176,11 @@ extension Dispatcher {
     private func validate(
         _ spec: TaskSpec, as task: TaskID, ack: AckLevel, _ context: AdmissionContext
     ) throws(Refusal) -> Submission {
-        var spec = try context.content.data.catalog.resolving(
-            spec, known: context.table.record(task)?.spec, at: context.moment.wall)
+        let (known, wall) = (context.table.record(task)?.submittedSpec, context.moment.wall)
+        var spec = try context.content.data.catalog.resolving(spec, known: known, at: wall)
+        spec.prepareForUpdates(
+            known: known, mayUpdate: context.features.isOpen(.release7), at: wall)
+        if known == nil, spec.firstSince != nil { try checkFirstCount(of: spec) }
         spec.dataHolders = dataHolders(of: spec, context)
         let submission = try Submission(
             spec, as: task, ack: ack, context.table, context.content.images.catalog,
@@ -164,6 +191,18 @@ extension Dispatcher {
             throw refusal
         }
         return submission
+    }
+
+    /// Bounds a submitter's waiting tasks with `--first`, since each has a queue of its own.
+    private func checkFirstCount(of spec: TaskSpec) throws(Refusal) {
+        let count = scheduler.stealer.queue.keys.count {
+            $0.place > 0 && $0.submitter == spec.submitter ?? ""
+        }
+        guard count >= QueueKey.placesMax else { return }
+        throw Refusal(
+            .conflict,
+            "\(count) tasks of this submitter already wait with --first; hold the other tasks "
+                + "instead, or lower their priority")
     }
 
     /// The nodes that probably store a new task's largest tree; empty if it is quick to fetch.

@@ -22,8 +22,8 @@ package struct PendingWrites: Sendable {
     /// The most tasks whose submissions may wait for disks; cancels have the same limit.
     static let countMax = 65_536
 
-    /// How many pauses and resumes of one schedule may wait.
-    private static let pausesMax = 64
+    /// How many changes of one task or schedule may wait.
+    private static let changesMax = 64
 
     /// How long a reply to a client waits for other nodes to store the change on disk.
     private let ackWait: Duration
@@ -33,8 +33,8 @@ package struct PendingWrites: Sendable {
     private var cancels: [TaskID: [RequestID]] = [:]
     /// Cancels whose local write failed, and that no peer has stored yet.
     private var unstoredCancels: Set<TaskID> = []
-    /// The clients that have paused or resumed each schedule.
-    private var pauses: [TaskID: [RequestID]] = [:]
+    /// The clients that have updated each task, or paused or resumed each schedule.
+    private var changes: [TaskID: [RequestID]] = [:]
 
     init(ackWait: Duration) {
         self.ackWait = ackWait
@@ -99,7 +99,8 @@ package struct PendingWrites: Sendable {
 
     /// Marks a task as canceled; the client is answered once a disk holds the mark.
     mutating func cancel(
-        _ task: TaskID, for request: RequestID, _ table: TaskTable, hasHandedOver: Bool,
+        _ task: TaskID, by author: TaskUpdates? = nil, for request: RequestID, _ table: TaskTable,
+        hasHandedOver: Bool,
         hasPeers: Bool, at now: Instant
     ) throws(Refusal) -> [Action] {
         guard let record = table.record(task) else { throw .noSuchTask(task) }
@@ -120,9 +121,10 @@ package struct PendingWrites: Sendable {
         if record.isCancelRequested, table.isRefused(task) {
             return refusedLocally(task, hasPeers: hasPeers, at: now)
         }
-        guard record.isClosedByCancel else { return [.table(.cancel(task))] }
+        let flag = Action.table(author == nil ? .cancel(task) : .cancelAll([task], by: author))
+        guard record.isClosedByCancel else { return [flag] }
         let close = LockEvent.close(task, nil, TaskOutcome(kind: .canceled), birth: record.birth)
-        return [.table(.cancel(task)), .lock(close)]
+        return [flag, .lock(close)]
     }
 
     /// Pauses or resumes a schedule; the client is answered once the local disk holds that.
@@ -131,11 +133,26 @@ package struct PendingWrites: Sendable {
     ) throws(Refusal) -> [Action] {
         let isNew = register != table.record(schedule)?.pause
         guard isNew || table.isStoring(schedule) else { return [.reply(request, .accepted)] }
-        guard pauses[schedule, default: []].count < PendingWrites.pausesMax else {
-            throw Refusal(.overloaded, "too many changes of the schedule are pending; try again")
-        }
-        pauses[schedule, default: []].append(request)
+        try expect(changeOf: schedule, for: request)
         return [.table(.schedule(ScheduleWrite(kind: .pause(schedule, register))))]
+    }
+
+    /// Writes a task's new settings; the client is answered once the local disk holds them.
+    mutating func update(
+        _ task: TaskID, _ registers: TaskUpdates, for request: RequestID, _ table: TaskTable
+    ) throws(Refusal) -> [Action] {
+        guard table.record(task)?.isChanged(by: registers) == true else {
+            throw Refusal(.conflict, "task \(task) cannot be updated any more; submit it again")
+        }
+        try expect(changeOf: task, for: request)
+        return [.table(.update([(task, registers)]))]
+    }
+
+    private mutating func expect(changeOf task: TaskID, for request: RequestID) throws(Refusal) {
+        guard changes[task, default: []].count < PendingWrites.changesMax else {
+            throw Refusal(.overloaded, "too many changes of \(task) are pending; try again")
+        }
+        changes[task, default: []].append(request)
     }
 
     // MARK: What the table reports
@@ -160,17 +177,16 @@ package struct PendingWrites: Sendable {
     /// The local disk holds this node's changes to the task.
     package mutating func storedLocally(_ task: TaskID, _ table: TaskTable) -> [Action] {
         let cancels = answerCancels(of: task, table)
-        // Answer pause requests only when no write is pending, since an earlier write may not
-        // include the pause.
-        guard pauses[task] != nil, !table.isStoring(task) else { return cancels }
-        return cancels + answerPauses(of: task, .accepted)
+        // Answer only when no write is pending, since an earlier write may not include the change.
+        guard changes[task] != nil, !table.isStoring(task) else { return cancels }
+        return cancels + answerChanges(of: task, .accepted)
     }
 
     /// Handles a failed local write of a task; a cancel may still succeed on a peer's disk.
     package mutating func refusedLocally(_ task: TaskID, hasPeers: Bool, at now: Instant)
         -> [Action]
     {
-        let refusals = answerPauses(of: task, .refused(.unsavedPause))
+        let refusals = answerChanges(of: task, .refused(.unsavedChange))
         guard cancels[task] != nil else { return refusals }
         guard hasPeers else { return refusals + refuseCancels(of: task) }
         let timer = unstoredCancels.insert(task).inserted ? [ackTimer(task, at: now)] : []
@@ -192,7 +208,7 @@ package struct PendingWrites: Sendable {
         let replies: [Action] = (submissions.removeValue(forKey: task) ?? []).map {
             $0.reply(task, copies: max(1, $0.copies))
         }
-        return replies + answerCancels(of: task, table) + answerPauses(of: task, .accepted)
+        return replies + answerCancels(of: task, table) + answerChanges(of: task, .accepted)
     }
 
     /// Answers the clients whose wait for other nodes to store a task has timed out.
@@ -216,8 +232,8 @@ package struct PendingWrites: Sendable {
         .timer(.ackWaitEnded(task), due: now + ackWait)
     }
 
-    private mutating func answerPauses(of schedule: TaskID, _ reply: NodeReply) -> [Action] {
-        (pauses.removeValue(forKey: schedule) ?? []).map { .reply($0, reply) }
+    private mutating func answerChanges(of task: TaskID, _ reply: NodeReply) -> [Action] {
+        (changes.removeValue(forKey: task) ?? []).map { .reply($0, reply) }
     }
 
     private mutating func takeCancels(of task: TaskID) -> [RequestID] {
@@ -251,9 +267,8 @@ package struct PendingWrites: Sendable {
 }
 
 extension Refusal {
-    fileprivate static let unsavedPause = Refusal(
+    fileprivate static let unsavedChange = Refusal(
         .storage,
-        "could not save the change of the schedule: the disk of the data directory refused the "
-            + "write; the change is in effect, but may be lost if this daemon stops before the disk "
-            + "has space")
+        "could not save the change: the disk of the data directory refused the write; the change "
+            + "is in effect, but may be lost if this daemon stops before the disk has space")
 }

@@ -22,7 +22,7 @@ struct Submission: Sendable {
         _ requested: TaskSpec, as task: TaskID, ack: AckLevel, _ table: TaskTable,
         _ catalog: ImageCatalog, _ members: [MemberInfo], _ features: FeatureGate
     ) throws(Refusal) {
-        let known = table.record(task)?.spec
+        let known = table.record(task)?.submittedSpec
         if known == nil, let refusal = features.refusal(of: requested.requiredFeatures) {
             throw refusal
         }

@@ -89,7 +89,9 @@ extension PassedTask {
         for line in lines.keys.indices {
             let key = lines.keys[line]
             var cutoff = key.priority > next.priority ? now : now - lead
-            if key.submitter == overtaker.submitter, key.priority == next.priority {
+            if key.submitter == overtaker.submitter, key.priority == next.priority,
+                !key.isPut(before: overtaker)
+            {
                 cutoff = min(cutoff, next.since)
             }
             guard Int(key.priority) >= priorityMin, key != .closing,

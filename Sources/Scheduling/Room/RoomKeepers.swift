@@ -84,16 +84,18 @@ package struct RoomKeepers {
     }
 
     /// When a node will have room for a task; `nil` for never.
-    package func forecast(for record: TaskRecord, on member: MemberInfo) -> RoomForecast? {
+    package func forecast(
+        for record: TaskRecord, on member: MemberInfo, among tasks: [TaskRecord]? = nil
+    ) -> RoomForecast? {
         let capacity = member.metadata.capacity
         return RoomForecast(
-            for: record.demand(on: member.id, membership), among: held(by: member.id),
+            for: record.demand(on: member.id, membership), among: tasks ?? held(by: member.id),
             capacity: member.id == membership.id ? capacity.left(after: stuck) : capacity, at: now
         ) { $0.spec.isPreemptible && $0.spec.priority < record.spec.priority }
     }
 
     /// A node's tasks whose programs have not ended.
-    func held(by node: NodeID) -> [TaskRecord] {
+    package func held(by node: NodeID) -> [TaskRecord] {
         holders.tasks(of: node).compactMap(table.record).filter {
             !holders.exited.contains($0.id) && $0.latestAttempt?.isStoringOutputs == false
         }
@@ -138,7 +140,7 @@ extension TaskSpec {
 
 extension MemberInfo {
     /// Whether the node would start a task once it has room, according to its metadata.
-    func mayStart(_ spec: TaskSpec) -> Bool {
+    package func mayStart(_ spec: TaskSpec) -> Bool {
         state.isInReach && Eligibility.mayRun(spec, on: metadata)
             && NodeTrouble.advertised(by: metadata)?.contains(where: \.stopsWork) != true
     }

@@ -36,6 +36,10 @@ extension TaskSpec {
                 "a schedule's runs can't be preemptible, since a stopped run would hold up the "
                     + "later ones; omit --preemptible"
             ),
+            (
+                isHeld,
+                "a schedule is not held, but paused; omit --hold, and use 'client schedule pause'"
+            ),
             (notBefore != nil, "a schedule's times come from --cron; omit --at"),
             (restart == .always, "a run with --restart always would never end; use another policy"),
             (

@@ -25,8 +25,6 @@ extension TaskRecord {
         }
     }
 
-    /// Extra time in a chunk's timeout, on top of its members' timeouts and grace periods.
-    static let chunkTimeoutMargin: Duration = .seconds(10)
     /// The most bytes by which a chunk's spec is longer than its array's.
     static let chunkSpecGrowthBytesMax = 64
 
@@ -45,21 +43,21 @@ extension TaskRecord {
 
     /// A new, queued record for one of this array's chunks; `nil` if out of range.
     package func queuedChunk(_ number: Int) -> TaskRecord? {
+        var spec = submittedSpec
         guard let array = spec.array, (0..<array.chunkCount).contains(number) else { return nil }
-        var chunk = ChunkSpec(
+        let chunk = ChunkSpec(
             array: id, number: number, indices: array.indices(ofChunks: number...number),
             entries: array.entries)
-        var spec = spec
-        if chunk.hasSeveralMembers, let timeout = spec.timeout {
-            chunk.memberTimeout = timeout
-            let total = (timeout + spec.grace) * chunk.indices.count + TaskRecord.chunkTimeoutMargin
-            // Cap at a century: sums of times must fit 64 bits.
-            spec.timeout = max(min(total, .seconds(100 * 365 * 86_400)), timeout)
-        }
         spec.arrayRole = .chunk(chunk)
+        spec.setMemberTimeout(spec.timeout)
         spec.checkpoint = spec.checkpoint?.ofMember(chunk.indices[0])
         let names = PartNames(array: id)
-        return part(names.id(ofChunk: number), names.birth(ofChunk: number), spec)
+        var record = part(names.id(ofChunk: number), names.birth(ofChunk: number), spec)
+        if let inheritance {
+            record.content.inherited = inheritance
+            record.content.applyUpdates()
+        }
+        return record
     }
 
     /// One of this array's result pages, empty.

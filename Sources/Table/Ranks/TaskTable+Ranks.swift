@@ -40,11 +40,11 @@ extension TaskRecord {
     /// It omits variables, dependencies and checkpoint, which the rank's node reads from the task's
     /// record. Only rank 0 decides when the rank runs.
     fileprivate func submission(ofRank number: Int) -> Submission {
-        var spec = spec
+        var spec = submittedSpec
         spec.ranks?.part = RankSpec.Part(task: id, birth: birth, number: number)
         (spec.restart, spec.attemptsMax) = (.always, nil)
         (spec.environment, spec.dependencies, spec.checkpoint) = ([], [], nil)
-        (spec.scheduleRole, spec.notBefore) = (nil, nil)
+        (spec.scheduleRole, spec.notBefore, spec.isHeld) = (nil, nil, false)
         (spec.options.hasInput, spec.options.terminal) = (false, nil)
         return Submission(
             birth: RankNames(task: id).birth(of: number), spec: spec, submitted: submitted)

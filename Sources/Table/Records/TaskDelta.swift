@@ -24,6 +24,7 @@ struct TaskDelta: Hashable, Sendable {
     var boxedRoster: Box<Roster>?
     var boxedMarks: Box<ResultMarks>?
     var boxedFolders: Box<KeptFolders>?
+    var boxedUpdates: Box<TaskUpdates>?
     var unknown = UnknownFields()
     var dots: DotList = []
 
@@ -50,6 +51,7 @@ struct TaskDelta: Hashable, Sendable {
         boxedRoster = record.content.roster
         boxedMarks = record.content.marks
         boxedFolders = record.content.keptFolders
+        boxedUpdates = record.content.updates
         dots = record.dots
     }
 
@@ -104,6 +106,10 @@ struct TaskDelta: Hashable, Sendable {
         if var theirs = later.boxedFolders?.content {
             if let own = boxedFolders { theirs.join(own.content) }
             boxedFolders = Box(theirs)
+        }
+        if var theirs = later.boxedUpdates?.content {
+            if let own = boxedUpdates { theirs.join(own.content) }
+            boxedUpdates = Box(theirs)
         }
         unknown.join(later.unknown)
         for dot in later.dots where dots.count <= TaskRecord.dotsMax && !dots.contains(dot) {
@@ -249,6 +255,7 @@ extension TaskDelta: WireCodable {
         if let boxedFolders {
             fields.field(Tag.keptFolders) { boxedFolders.content.encode(into: &$0) }
         }
+        boxedUpdates?.content.encode(into: &fields)
     }
 
     /// Writes the dots sorted and grouped by origin; arrival order is local to a node.
@@ -310,6 +317,10 @@ extension TaskDelta: WireCodable {
             case Tag.checkpointExtras: boxedExtras = Box(try CheckpointExtras(from: &content))
             case Tag.marks: boxedMarks = Box(try ResultMarks(from: &content))
             case Tag.keptFolders: boxedFolders = Box(try KeptFolders(from: &content))
+            case TaskUpdates.tags:
+                var updates = boxedUpdates?.content ?? TaskUpdates()
+                try updates.read(tag, from: &content)
+                boxedUpdates = Box(updates)
             default:
                 _ = content.rest()
                 return false

@@ -22,6 +22,8 @@ extension TaskRecord {
         var replacedSubmission: Box<Submission>?
         /// Whether the merge changed an array summary, result page, result marks or kept folders.
         var hasFolded = false
+        /// Whether the merge changed the task's updates.
+        var isUpdated = false
         /// Whether this delta closed the task.
         var isCloseNew = false
         /// The previous close time, if the delta replaced it.
@@ -133,6 +135,7 @@ extension TaskRecord.Content {
         if isRowNew {
             taken.hasGrown = true
             updatePrints(isRestNew: false)
+            applyUpdates()
         }
     }
 
@@ -171,11 +174,15 @@ extension TaskRecord.Content {
         if let theirs = delta.boxedRoster, theirs.content.supersedes(roster?.content) {
             (roster, isRestNew) = (theirs, true)
         }
+        if let theirs = delta.boxedUpdates, join(theirs.content) {
+            (taken.isUpdated, isRestNew) = (true, true)
+        }
         var isRowNew = false
         for row in delta.rows where rows.join(HeldRow(row)) { isRowNew = true }
         guard isRestNew || isRowNew else { return }
         taken.hasGrown = true
         updatePrints(isRestNew: isRestNew)
+        applyUpdates()
     }
 
     /// Merges the write-once submission.
@@ -237,6 +244,13 @@ extension TaskRecord.Content {
         return true
     }
 
+    private mutating func join(_ theirs: TaskUpdates) -> Bool {
+        var joined = updates?.content ?? TaskUpdates()
+        guard joined.join(theirs) else { return false }
+        updates = Box(joined)
+        return true
+    }
+
     /// Merges a task's close; if two closes ever conflict, the one with the smaller encoding wins.
     private mutating func join(close theirs: Box<TaskRecord.Close>) -> Bool {
         if let close {
@@ -288,6 +302,7 @@ extension TaskRecord.Content {
         rest.boxedRoster = roster
         rest.boxedMarks = marks
         rest.boxedFolders = keptFolders
+        rest.boxedUpdates = updates
         return Fingerprint.of(rest.contentBytes)
     }
 }

@@ -52,6 +52,10 @@ package struct TaskRecord: Sendable {
         var roster: Box<Roster>?
         var marks: Box<ResultMarks>?
         var keptFolders: Box<KeptFolders>?
+        var updates: Box<TaskUpdates>?
+        // These two are derived on each node, and not replicated.
+        var inherited: Box<TaskUpdates>?
+        var specInForce: Box<TaskSpec>?
     }
 
     /// A record's fields; those that every change touches are adjacent, to reduce cache misses.
@@ -143,6 +147,24 @@ package struct TaskRecord: Sendable {
             set { change { $0.keptFolders = newValue } }
         }
 
+        /// The changes since the submission; `nil` until there is one.
+        var updates: Box<TaskUpdates>? {
+            get { rarities?.content.updates }
+            set { change { $0.updates = newValue } }
+        }
+
+        /// The updates of the array or task that this record is part of.
+        var inherited: Box<TaskUpdates>? {
+            get { rarities?.content.inherited }
+            set { change { $0.inherited = newValue } }
+        }
+
+        /// The spec with all updates applied; `nil` if there are none.
+        var specInForce: Box<TaskSpec>? {
+            get { rarities?.content.specInForce }
+            set { change { $0.specInForce = newValue } }
+        }
+
         private mutating func change(_ body: (inout Rarities) -> Void) {
             var content = rarities?.content ?? Rarities()
             body(&content)
@@ -202,8 +224,16 @@ package struct TaskRecord: Sendable {
     var submission: Submission { content.submission.content }
     /// The submission's dot: the accepting daemon's boot ID, and a sequence number.
     package var birth: BirthDot { submission.birth }
-    /// The spec, borrowed because a copy would retain each of its fields.
-    package var spec: TaskSpec { _read { yield content.submission.content.spec } }
+    /// The spec in force, borrowed because a copy would retain each of its fields.
+    package var spec: TaskSpec {
+        _read {
+            if let updated = content.specInForce {
+                yield updated.content
+            } else {
+                yield content.submission.content.spec
+            }
+        }
+    }
     /// When the task was submitted, by the accepting node's clock.
     package var submitted: WallTime { submission.submitted }
     /// Whether a user has asked to cancel the task.

@@ -37,7 +37,9 @@ extension TaskTable {
             if !configuration.mutation.isOn(.collectsNeededParents), dependents.hold(id) {
                 continue
             }
-            guard record.revision <= stable, hasRoom(forCollected: record.births) else {
+            guard record.revision <= stable, hasRoom(forCollected: record.births),
+                !untold.contains(id)
+            else {
                 closed.postpone(id, until: io.now + configuration.repairInterval * 4)
                 continue
             }

@@ -53,6 +53,8 @@ package struct TaskTable: Sendable {
     /// Pending disk writes.
     package var writes: TableWrites
     var outbox = TableOutbox()
+    /// The ended tasks that stay until their submitters have been told.
+    var untold: Set<TaskID> = []
 
     init(
         node: NodeID, bootID: BootID, restored: DurableImage, _ configuration: TableConfiguration,
@@ -167,6 +169,7 @@ package struct TaskTable: Sendable {
         // Add the record to the next write, unless an earlier change already did.
         if taken.revisionBefore <= writes.gatheredFrom { writes.next.changed.append(id) }
         if taken.hasGrown { grown.append(id) }
+        if taken.isUpdated || taken.isRecordNew { grown += passUpdates(around: id) }
         let isLinkNew = taken.isRecordNew || taken.isCloseNew || taken.replacedSubmission != nil
         let isIndexed = isLinkNew || taken.hasFolded || taken.replacedCloseTime != nil
         // Continue even if the delta has a new dot but no new content. That happens when two nodes
@@ -187,6 +190,24 @@ package struct TaskTable: Sendable {
         }
         updateHistory(of: record, after: taken, at: now)
         if isLinkNew { link(record, at: now) } else { refreshParts(after: record, at: now) }
+    }
+
+    /// Passes an array's or task's updates on to its chunks or ranks; `id` may be one of those.
+    ///
+    /// - Returns: The other parts whose settings have changed, and that have not ended.
+    private mutating func passUpdates(around id: TaskID) -> [TaskID] {
+        guard let record = tasks[id], record.spec.arrayRole != nil || !record.kind.startsAlone,
+            let updates = tasks[record.listedID]?.inheritance
+        else { return [] }
+        let heirs = record.kind.owner == nil ? parts(of: record) : [record]
+        let outdated = heirs.filter { $0.close == nil && $0.content.inherited != updates }.map(\.id)
+        for position in outdated.compactMap({ tasks.position(of: $0) }) {
+            tasks.modify(position) {
+                $0.content.inherited = updates
+                $0.content.applyUpdates()
+            }
+        }
+        return outdated
     }
 
     /// Adds ended tasks and arrays to the history; chunks and pages are collected separately.
@@ -407,6 +428,7 @@ package struct TaskTable: Sendable {
         }
         for record in records {
             link(record, at: now)
+            if record.kind.owner != nil { _ = passUpdates(around: record.id) }
             let isArray = record.spec.array != nil
             if record.births.contains(where: isCollected)
                 || isArray && isCollected(array: record.id)

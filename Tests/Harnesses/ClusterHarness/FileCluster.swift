@@ -64,6 +64,8 @@ final class FileCluster {
     var crossesMessages = false
     /// The size of each tree that does not have the default size, `treeBytes`.
     var sizes: [BlobDigest: UInt64] = [:]
+    /// The chat service to which nodes post messages.
+    var service = ChatService()
     private let isReadable: Bool
     private let mutation: NodeMutation?
     private let history: HistoryLimits
@@ -314,6 +316,9 @@ final class FileCluster {
         case .checkSystemFiles(let paths):
             let missing = paths.filter { !machine.systemFiles.contains($0) }
             events.append((index, .systemFilesChecked(missing: missing)))
+        case .post(let id, let destination, let text):
+            let post = ChatService.Post(node: index, url: destination.url, text: text, time: now)
+            if let event = service.take(post, id) { events.append((index, event)) }
         case .reply(let request, let reply): replies[request] = reply
         case .observe(.notice(.warning, let text, _)): machine.warnings.append(text)
         case .observe(.dropped("malformed blob message")): machine.blobMessageCount += 1

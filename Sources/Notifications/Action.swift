@@ -1,0 +1,33 @@
+package import Content
+package import Messaging
+package import Model
+package import Table
+
+/// What the notification components ask `Node` to do.
+package enum Action: TargetAction {
+    case common(CommonAction)
+    case table(TableEvent)
+    /// Write destinations to disk.
+    case persist([DurableWrite], RegisterTicket)
+    /// Post a message; see `NodeEffect.post`.
+    case post(PostID, Destination, String)
+}
+
+/// What the notifier reads about the rest of the node at one instant.
+package struct NotifyContext {
+    let table: TaskTable
+    let features: FeatureGate
+    let ring: CandidateRing
+    let nodeName: String
+    let wall: WallTime
+    let now: Instant
+
+    /// Describes the node at one instant.
+    package init(
+        _ table: TaskTable, _ features: FeatureGate, _ ring: CandidateRing,
+        nodeName: String, wall: WallTime, at now: Instant
+    ) {
+        (self.table, self.features, self.ring) = (table, features, ring)
+        (self.nodeName, self.wall, self.now) = (nodeName, wall, now)
+    }
+}

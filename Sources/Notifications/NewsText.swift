@@ -1,0 +1,99 @@
+import Model
+import Table
+
+/// Words the news about a task: its name, state and time, and the next command.
+///
+/// A message leaves the cluster, so it has no output, no arguments and no free-form reason.
+struct NewsText {
+    /// The longest task name in a message, in bytes.
+    private static let nameSizeBytesMax = 64
+
+    private let record: TaskRecord
+
+    init(_ record: TaskRecord) {
+        self.record = record
+    }
+
+    var start: String { "\(title) has started.\n\(command("logs -f"))" }
+    var requeue: String { "\(title) starts over.\n\(command("status"))" }
+
+    var end: String {
+        let isComplete = record.outcome?.kind == .complete
+        let hasFiles = record.spec.files != nil
+        let next =
+            switch record.outcome?.kind {
+            case .complete where hasFiles: "  client cp \(id): ."
+            case .failed where record.spec.array == nil && record.outcome?.reason.cause == nil:
+                command("logs")
+            default: command(isComplete ? "logs" : "status")
+            }
+        return "\(title) \(ending).\n\(next)"
+    }
+
+    func nearLimit(_ limit: Duration, left: Duration) -> String {
+        let subject = record.spec.array == nil ? title : "A member of \(title)"
+        let more = max(limit / 2, .seconds(60)).shortText
+        return "\(subject) reaches its time limit of \(limit.shortText) in \(left.shortText).\n"
+            + "\(command("update")) --timeout +\(more)"
+    }
+
+    func expiry(in left: Duration?) -> String {
+        let time = left.flatMap { $0 > .zero ? "in \($0.shortText)" : nil } ?? "soon"
+        return "Nobody has fetched the results of \(title), which are removed \(time).\n"
+            + "  client cp \(id): ."
+    }
+
+    /// The news that a schedule's run has failed, or has succeeded after a failure.
+    func change(at run: TaskRecord) -> String {
+        let text = NewsText(run)
+        guard run.outcome?.kind != .complete else {
+            return "Schedule \(name) works again: run \(text.id) \(text.ending)."
+        }
+        return "Schedule \(name) fails: run \(text.id) \(text.ending). The next message comes when "
+            + "a run succeeds.\n\(text.command("logs"))"
+    }
+
+    private var id: String { record.id.shortText }
+    private var title: String { "\(name) (\(id))" }
+
+    private var name: String {
+        let program = record.spec.command.first?.split(separator: "/").last.map(String.init)
+        let name = record.spec.name ?? program ?? "task"
+        return Self.oneLine(name).cut(toBytes: Self.nameSizeBytesMax)
+    }
+
+    private func command(_ verb: String) -> String { "  client \(verb) \(id)" }
+
+    private var ending: String {
+        guard let outcome = record.outcome else { return "has ended" }
+        let start = record.spec.array == nil ? record.latestAttempt?.started : record.submitted
+        let time =
+            start.flatMap { start in record.closed.map { " after \(($0 - start).shortText)" } }
+            ?? ""
+        switch (outcome.kind, outcome.reason.cause) {
+        case (.complete, _): return "is complete\(time)"
+        case (.lost, _): return "was lost with its node\(time)"
+        case (.canceled, _):
+            return record.canceler.map { "was canceled by \(Self.oneLine($0))\(time)" }
+                ?? "was canceled, since a task that it waited for did not end as required"
+        case (.failed, .timedOut): return "was stopped at its time limit\(time)"
+        case (.failed, .outOfMemory): return "ran out of memory\(time)"
+        case (.failed, _) where record.spec.array != nil:
+            return "has failed\(time): \(outcome.reason.message)"
+        case (.failed, _) where start == nil: return "could not start"
+        case (.failed, _):
+            return "has failed\(outcome.exit.map { " with exit code \($0.code)" } ?? "")\(time)"
+        }
+    }
+
+    /// Replaces control characters, so that users' text cannot add a line to a message.
+    static func oneLine(_ text: String) -> String {
+        String(
+            String.UnicodeScalarView(
+                text.unicodeScalars.map {
+                    $0.value < 0x20 || (0x7F...0x9F).contains($0.value)
+                        || (0x2028...0x202E).contains($0.value)
+                        ? " " : $0
+                }))
+    }
+}

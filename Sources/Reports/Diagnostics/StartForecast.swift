@@ -1,0 +1,165 @@
+package import Gossip
+package import Model
+package import Scheduling
+package import Table
+
+/// Plays the queue forward to find when a task starts at the latest.
+///
+/// It assumes that every task uses its whole time limit, and that nothing more is submitted.
+/// Submitters take turns by priority and dominant share, and no task overtakes the one whose turn
+/// it is.
+package struct StartForecast {
+    /// Tasks that wait, or an array's chunks.
+    private struct Waiter {
+        let record: TaskRecord
+        var count: Int
+    }
+
+    /// A task on one node.
+    private struct Tenant {
+        let node: Int
+        let resources: Resources
+        let submitter: String
+        /// The time until it ends; `nil` if it has no time limit.
+        let end: Duration?
+    }
+
+    /// The most tasks whose start is played; a task behind more gets no forecast.
+    static let stepsMax = 4_096
+    /// How many chunks of an array stand before a later task of its submitter, for each node.
+    private static let chunksPerNode = 8
+
+    private let target: TaskRecord
+    private let nodes: [MemberInfo]
+    private let capacity: Resources
+    private let wall: WallTime
+    private var tenants: [Tenant] = []
+    /// Each submitter's tasks that may start first, with the next one at the end.
+    private var lines: [String: [Waiter]] = [:]
+    /// How many of each submitter's tasks have started in the play.
+    private var served: [String: Int] = [:]
+
+    /// Gathers what is in a task's way; `nil` if the task does not wait for its turn.
+    package init?(
+        of id: TaskID, _ table: TaskTable, _ dispatcher: Dispatcher, _ membership: Membership,
+        at wall: WallTime
+    ) {
+        let (arrays, gate) = (dispatcher.arrays, dispatcher.gate)
+        guard let target = table.record(id).flatMap({ table.record($0.queueID) }),
+            QueuePosition.waitingCount(of: target, arrays, gate) > 0
+        else { return nil }
+        let holders = dispatcher.scheduler.holders
+        let nodes = membership.members.filter { $0.mayStart(target.spec) }
+        (self.target, self.nodes, self.wall) = (target, nodes, wall)
+        capacity = holders.capacity(of: membership)
+        let keepers = RoomKeepers(holders: holders, table: table, membership: membership, now: wall)
+        for (index, member) in nodes.enumerated() {
+            for record in keepers.held(by: member.id) {
+                let age = max(record.latestAttempt?.started.map { wall - $0 } ?? .zero, .zero)
+                tenants.append(Self.tenant(record.spec, on: index, startedAt: .zero - age))
+            }
+        }
+        let key = QueueKey(target.spec)
+        for other in table.records
+        where other.spec.priority >= key.priority && other.id != target.id {
+            var count = QueuePosition.waitingCount(of: other, arrays, gate)
+            guard count > 0, nodes.contains(where: { $0.mayStart(other.spec) }) else { continue }
+            let line = QueueKey(other.spec)
+            if let array = other.spec.array {
+                count = (count + array.chunkSize - 1) / array.chunkSize
+            }
+            if line.submitter == key.submitter {
+                guard QueuePosition.order(of: other) < QueuePosition.order(of: target) else {
+                    continue
+                }
+                if line == key { count = min(count, Self.chunksPerNode * nodes.count) }
+            }
+            lines[line.submitter, default: []].append(Waiter(record: other, count: count))
+        }
+        lines[key.submitter, default: []].append(Waiter(record: target, count: 1))
+        lines = lines.mapValues {
+            $0.sorted { QueuePosition.order(of: $0.record) > QueuePosition.order(of: $1.record) }
+        }
+    }
+
+    /// The latest start; `nil` if the task could start now, or one without a time limit is in its
+    /// way.
+    package func start() -> WallTime? {
+        var (play, time) = (self, Duration.zero)
+        var steps = 0
+        while steps < Self.stepsMax, let (submitter, waiter) = play.next {
+            if play.place(waiter.record, at: time) {
+                guard waiter.record.id != target.id else { return time > .zero ? wall + time : nil }
+                play.remove(1, of: submitter)
+                steps += 1
+            } else if play.fitsOnceAllEnd(waiter.record),
+                let end = play.tenants.compactMap(\.end).min()
+            {
+                time = max(time, end)
+                play.tenants.removeAll { $0.end.map { $0 <= time } ?? false }
+            } else if waiter.record.id == target.id {
+                return nil
+            } else {
+                play.remove(waiter.count, of: submitter)
+                steps += 1
+            }
+        }
+        return nil
+    }
+
+    /// The submitter whose turn it is, and its next task.
+    private var next: (submitter: String, waiter: Waiter)? {
+        var used: [String: Resources] = [:]
+        for tenant in tenants {
+            used[tenant.submitter] = used[tenant.submitter, default: .zero] + tenant.resources
+        }
+        func turn(_ name: String, _ waiter: Waiter) -> (Int32, Double, Int, WallTime, String) {
+            (
+                -waiter.record.spec.priority, used[name]?.dominantShare(of: capacity) ?? 0,
+                served[name] ?? 0, waiter.record.submitted, name
+            )
+        }
+        return lines.compactMap { name, line in line.last.map { (name, $0) } }
+            .min { turn($0.0, $0.1) < turn($1.0, $1.1) }
+    }
+
+    private mutating func remove(_ count: Int, of submitter: String) {
+        guard var waiter = lines[submitter]?.popLast() else { return }
+        waiter.count -= count
+        if waiter.count > 0 { lines[submitter]?.append(waiter) }
+        served[submitter, default: 0] += 1
+    }
+
+    /// Starts a task if it fits; returns whether it did.
+    private mutating func place(_ record: TaskRecord, at time: Duration) -> Bool {
+        let free = nodes(for: record.spec, beside: tenants)
+        guard free.count == record.spec.rankCount else { return false }
+        let spec = record.queuedChunk(0)?.spec ?? record.spec
+        tenants += free.map { Self.tenant(spec, on: $0, startedAt: time) }
+        return true
+    }
+
+    private func fitsOnceAllEnd(_ record: TaskRecord) -> Bool {
+        nodes(for: record.spec, beside: tenants.filter { $0.end == nil }).count
+            == record.spec.rankCount
+    }
+
+    /// The first nodes with room for a task, up to its number of ranks.
+    private func nodes(for spec: TaskSpec, beside tenants: [Tenant]) -> [Int] {
+        var taken = [Resources](repeating: spec.resources, count: nodes.count)
+        for tenant in tenants { taken[tenant.node] = taken[tenant.node] + tenant.resources }
+        let free = nodes.indices.lazy.filter {
+            taken[$0].fits(within: nodes[$0].metadata.capacity) && nodes[$0].mayStart(spec)
+        }
+        return Array(free.prefix(spec.rankCount))
+    }
+
+    private static func tenant(_ spec: TaskSpec, on node: Int, startedAt start: Duration) -> Tenant
+    {
+        var end = (spec.timeout ?? spec.timeLimit).map { start + $0 + spec.grace }
+        // A service starts over, and a job past its limit has requeued itself.
+        if spec.restart == .always || spec.timesItself && end ?? .zero < .zero { end = nil }
+        return Tenant(
+            node: node, resources: spec.resources, submitter: spec.submitter ?? "", end: end)
+    }
+}
