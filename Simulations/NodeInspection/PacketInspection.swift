@@ -25,6 +25,7 @@ package enum PacketInspection {
         case .cancel(let bytes): return "bulk cancel, \(bytes.count) bytes"
         case .clock(let bytes): return "clock, \(bytes.count) bytes"
         case .data(let bytes): return "data sets, \(bytes.count) bytes"
+        case .destinations(let bytes): return "destinations, \(bytes.count) bytes"
         case .limits(let bytes): return "limits, \(bytes.count) bytes"
         case .nodeUse(let bytes): return "node use, \(bytes.count) bytes"
         case .drain(let bytes):

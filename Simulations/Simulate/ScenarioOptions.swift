@@ -96,6 +96,7 @@ struct ScenarioOptions: ParsableArguments {
         scenario.hasBadMachines = seed % 7 == 5
         scenario.drainChance = 0.3
         scenario.limitChance = 0.2
+        (scenario.updateChance, scenario.messageChance) = (0.3, 0.3)
         scenario.dataChance = 0.4
         scenario.preemptionChance = 0.3
         scenario.memberChance = 0.3

@@ -35,6 +35,8 @@ struct Tally: Encodable {
     var ranks: [String: Int] = [:]
     /// Counts of pause events, by kind.
     var pauses: [String: Int] = [:]
+    /// Counts of update and message events, by kind.
+    var updates: [String: Int] = [:]
     /// Counts of clock, start time and schedule events, by kind.
     var time: [String: Int] = [:]
     var virtualSeconds = 0.0
@@ -85,6 +87,9 @@ struct Tally: Encodable {
         for (activity, count) in report.counts.pauses {
             pauses[activity.rawValue, default: 0] += count
         }
+        for (activity, count) in report.counts.updates {
+            updates[activity.rawValue, default: 0] += count
+        }
         for (activity, count) in report.counts.time { time[activity.rawValue, default: 0] += count }
         if let violation = report.violation {
             failures.append(
@@ -101,7 +106,13 @@ struct Tally: Encodable {
             + FileActivity.allCases.map { "\(files[$0.rawValue] ?? 0) \($0.rawValue)" }
             .joined(separator: ", ") + "\narrays: "
             + ArrayActivity.allCases.map { "\(arrays[$0.rawValue] ?? 0) \($0.rawValue)" }
-            .joined(separator: ", ") + sharingText + timeText + pauseText
+            .joined(separator: ", ") + sharingText + timeText + pauseText + updateText
+    }
+
+    private var updateText: String {
+        "\nupdates: "
+            + UpdateActivity.allCases.map { "\(updates[$0.rawValue] ?? 0) \($0.rawValue)" }
+            .joined(separator: ", ")
     }
 
     private var pauseText: String {

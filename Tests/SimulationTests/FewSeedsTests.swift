@@ -48,6 +48,8 @@ import Testing
                 ($0.hasBadMachines, $0.deviceChance, $0.arrayShare) = (true, 1, 0.2)
             }, isUsed: { $0.deviceAssignments > 0 }),
         Row("limits", { $0.limitChance = 1 }, isUsed: { $0.limitedClaims > 0 }),
+        Row("updates", { $0.updateChance = 1 }, isUsed: { $0.updates[.accepted] != nil }),
+        Row("messages", { $0.messageChance = 1 }, isUsed: { $0.updates[.delivered] != nil }),
         Row("drains", { $0.drainChance = 1 }, isUsed: { $0.drains > 0 }),
         Row("preemption", { $0.preemptionChance = 1 }, isUsed: { !$0.sharing.isEmpty }),
         Row("ranks", { $0.rankChance = 1 }, isUsed: { !$0.ranks.isEmpty }),

@@ -35,6 +35,13 @@ struct ArrayChecker {
         arraysByOrigin[parts.birth(ofChunk: 0).origin] = array
     }
 
+    /// Records that an array's `--max-parallel` may be raised up to `width`.
+    mutating func widen(_ array: TaskID, _ spec: ArraySpec, to width: Int) {
+        var spec = spec
+        spec.parallelMax = width
+        ledgers[array] = ArrayLedger(spec)
+    }
+
     mutating func identify(_ task: TaskID, as chunk: ChunkID) { chunks[task] = chunk }
 
     /// Records the lock's first close of a task; returns the chunk if the task is one.

@@ -49,8 +49,8 @@ package struct ArrayLedger: Sendable {
     }
 
     /// Whether fewer than `parallelMax` chunks below this one are unfinished.
-    package func isInWindow(_ number: Int) -> Bool {
-        number - finished.count { $0 < number } < spec.parallelMax
+    package func isInWindow(_ number: Int, parallelMax: Int? = nil) -> Bool {
+        number - finished.count { $0 < number } < parallelMax ?? spec.parallelMax
     }
 
     /// The chunks that are complete, have failed or were lost, in rising order.

@@ -152,13 +152,14 @@ extension World {
         count(.chunkStarted)
         if !arrayChecker.didStart(id.task, of: chunk.array) { count(.chunkRestarted) }
         if ledger.spec.entries != nil { count(.chunkWithEntries) }
-        let (liveCount, limit) = (liveChunkCount(of: chunk.array), ledger.spec.parallelMax)
+        let liveCount = liveChunkCount(of: chunk.array)
+        let limit = updates.highestThrottles[chunk.array] ?? ledger.spec.parallelMax
         if liveCount == limit { count(.parallelLimitReached) }
         if arrayChecker.close(of: chunk.array) != nil {
             checker.fail("\(subject) after the array had ended", at: now)
         } else if liveCount > limit {
             checker.fail("\(subject), so that \(liveCount) run; the limit is \(limit)", at: now)
-        } else if !ledger.isInWindow(chunk.number) {
+        } else if !ledger.isInWindow(chunk.number, parallelMax: limit) {
             checker.fail("\(subject) beyond the array's window", at: now)
         }
     }

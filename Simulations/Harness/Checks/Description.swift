@@ -27,6 +27,7 @@ enum Description {
         case .pressure(let pressure): "pressure, disk full: \(pressure.isDiskFull)"
         case .housekeeping: "housekeeping"
         case .timeZone(let name, let rules): "time zone \(name)\(rules == nil ? " is missing" : "")"
+        case .posted(let id, let failure): "message \(id.value): \(failure?.cause ?? "accepted")"
         case .portFound(let id, let port): "port \(port) found for \(id)"
         case .systemFilesChecked(let missing): "system files checked, missing: \(missing)"
         case .guardConfirmed: "guard confirmed"
@@ -52,6 +53,7 @@ enum Description {
         case .reply(let id, let reply): "reply \(id.value) \(of(reply))"
         case .observe(let observation): "observe \(observation)"
         case .loadTimeZone(let name): "load time zone \(name)"
+        case .post(let id, _, let text): "post message \(id.value): \(text.debugDescription)"
         case .findPort(let id): "find a port for \(id)"
         case .checkSystemFiles(let paths): "check system files \(paths)"
         case .stop(let reason): "stop: \(reason)"
@@ -209,7 +211,8 @@ enum Description {
         case .useHistory(let series): "history of \(series.samples.count) samples"
         case .refused(let refusal): "refused (\(refusal.code)): \(refusal.message)"
         case .accepted, .log, .usage, .execSession, .joined, .evicted, .imageCopies, .treeCopies,
-            .treeHolders, .copyCounts, .allHolders, .stores, .snapshot, .canceled, .drain:
+            .treeHolders, .copyCounts, .allHolders, .stores, .snapshot, .canceled, .drain,
+            .posted:
             "\(reply)"
         }
     }

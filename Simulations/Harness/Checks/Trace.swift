@@ -63,6 +63,7 @@ package struct Trace {
         case .timeZone(let name, _): mix(Array(name.utf8), 21)
         case .portFound(_, let port): mix(UInt64(port) << 8 | 90)
         case .systemFilesChecked(let missing): mix(UInt64(missing.count) << 8 | 74)
+        case .posted(let id, let failure): mix(id.value << 9 | (failure == nil ? 0 : 256) | 203)
         case .pressure: mix(7)
         case .housekeeping: mix(68)
         case .gpusRead(let readings): mix(UInt64(readings.count(where: \.isBusy)) << 8 | 201)
@@ -100,6 +101,7 @@ package struct Trace {
         case .loadTimeZone(let name): mix(Array(name.utf8), 22)
         case .findPort: mix(91)
         case .checkSystemFiles(let paths): mix(UInt64(paths.count) << 8 | 75)
+        case .post(_, _, let text): mix(Array(text.utf8), 204)
         case .confirmGuard: mix(59)
         case .stop: mix(17)
         case .keepKey(let key): mix(key.bytes, 20)
@@ -162,6 +164,7 @@ package struct Trace {
         case .pause: 104
         case .resume: 105
         case .holdSessions: 106
+        case .setTimeLimit(let limit): UInt64(limit?.nanoseconds ?? 0) << 8 | 107
         }
     }
 
@@ -210,6 +213,7 @@ package struct Trace {
         switch reply {
         case .submitted(let id, let copies): id.value.low ^ UInt64(copies)
         case .accepted: 41
+        case .posted(let failure): failure == nil ? 205 : 206
         case .log: 42
         case .usage: 46
         case .nodeUse(let uses, _): UInt64(uses.count) << 8 | 99

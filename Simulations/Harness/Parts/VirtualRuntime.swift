@@ -127,7 +127,7 @@ package struct VirtualRuntime: Sendable {
                 Step(id: id, event: .failed(nothing), generation: 0, delay: draw(latency.kill))
             ]
         case .start, .signal, .stop, .noteEnd, .remove, .removeLayer, .removeLog, .pause, .resume,
-            .holdSessions:
+            .holdSessions, .setTimeLimit:
             return []
         }
     }
@@ -385,6 +385,7 @@ package struct VirtualRuntime: Sendable {
             }
             var found = AdoptedContainer(id: id, state: state, endCause: container.endCause)
             found.devices = container.devices
+            found.followsTimeLimit = true
             return found
         }
     }

@@ -23,11 +23,13 @@ extension World {
             return checker.fail("\(subject), although it is not preemptible", at: now)
         }
         guard let winner = submittedSpec(of: stop.task) else { return }
+        // A node may know any of the priorities that a task has been given.
+        let (low, high) = (priorities(of: stop.victim.task), priorities(of: stop.task))
         let isEntitled =
             switch stop.ground {
-            case .priority: victim.priority < winner.priority
-            case .share: victim.priority == winner.priority && victim.submitter != winner.submitter
-            case .keptRoom: victim.priority == winner.priority
+            case .priority: low.min() ?? 0 < high.max() ?? 0
+            case .share: !low.isDisjoint(with: high) && victim.submitter != winner.submitter
+            case .keptRoom: !low.isDisjoint(with: high)
             }
         if !isEntitled { checker.fail("\(subject), which does not come before it", at: now) }
         if stop.ground == .share { checkTurn(stop, of: victim.submitter, for: winner.submitter) }
@@ -57,10 +59,11 @@ extension World {
         let used = liveContainers(of: machine).reduce(.zero) { $0 + $1.spec.resources } as Resources
         if !fits(used) { checker.fail("\(machine.name) is over its capacity with \(id)", at: now) }
         guard let task = sharing.keptAtClaim[id], let kept = submittedSpec(of: task),
-            spec.priority < kept.priority, !fits(spec.resources + kept.resources)
+            priorities(of: id.task).max() ?? spec.priority < priorities(of: task).min() ?? 0,
+            !fits(spec.resources + kept.resources)
         else { return }
         count(.backfill)
-        guard !spec.isPreemptible, spec.timeout == nil else { return }
+        guard !spec.isPreemptible, spec.timeout == nil, !hadTimeLimit(id.task) else { return }
         checker.fail("\(machine.name) gave \(id) the room that it keeps for \(task)", at: now)
     }
 
@@ -92,8 +95,7 @@ extension World {
 
     /// The submitted spec of a task; for a chunk, its array's spec.
     private func submittedSpec(of task: TaskID) -> TaskSpec? {
-        clients.number(of: arrayChecker.chunk(of: task)?.array ?? ranks.owners[task] ?? task)
-            .map { clients.jobs[$0].spec }
+        jobNumber(owning: task).map { clients.jobs[$0].spec }
     }
 
     private func count(_ activity: SharingActivity) { counts.sharing[activity, default: 0] += 1 }

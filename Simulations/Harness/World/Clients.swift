@@ -27,6 +27,10 @@ enum ClientStep {
     case recoverLock
     /// Sets or unsets a submitter's limits.
     case changeLimits
+    /// Changes a task's settings.
+    case update(Int)
+    /// Releases a task that may be held, again and again until it has ended.
+    case release(Int)
     /// Uploads or removes a data set.
     case changeData
     /// Waits for the second copy of a data set that was put on a machine.
@@ -131,6 +135,8 @@ struct Clients {
         case leave
         case drain(isLocal: Bool)
         case limits
+        case update(Int, TaskUpdate)
+        case destination
         case putData(DataWorkload.Put)
         case copyData(BlobDigest)
         case files(FileRequest)

@@ -72,4 +72,6 @@ package struct Counts: Sendable {
     package var members: Set<MemberActivity> = []
     /// What happened with clocks, start times and schedules, by kind.
     package var time: [TimeActivity: Int] = [:]
+    /// What happened with updates and messages, by kind.
+    package var updates: [UpdateActivity: Int] = [:]
 }

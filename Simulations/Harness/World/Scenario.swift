@@ -94,6 +94,10 @@ package struct Scenario: Sendable {
     package var drainChance = 0.0
     /// How likely it is that an admin limits submitters during the faults, 0…1.
     package var limitChance = 0.0
+    /// How likely it is that users update their tasks during the faults, 0…1.
+    package var updateChance = 0.0
+    /// How likely it is that some submitters get messages, 0…1.
+    package var messageChance = 0.0
     /// The chance that a run has data sets.
     package var dataChance = 0.0
     /// How likely it is that large tasks fill the nodes, and that many tasks are preemptible, 0…1.

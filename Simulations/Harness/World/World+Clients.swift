@@ -22,7 +22,7 @@ extension World {
             noteLimit(on: id, spec, as: task, at: machine)
         case .schedule(.add(let spec, let task, _, _)):
             noteSubmission(id, of: spec, as: task, at: machine)
-        case .cancelMatching(let filter, let submitter):
+        case .cancelMatching(let filter, let submitter, _):
             noteBulkCancel(id, filter, of: submitter, at: machine)
         default: break
         }
@@ -44,6 +44,8 @@ extension World {
         case .recoverLock: recoverLock()
         case .maintain: maintain()
         case .changeLimits: changeLimits()
+        case .update(let number): update(number)
+        case .release(let number): release(number)
         case .changeData: changeData()
         case .copyData(let tree, let index): copyData(tree, on: machines[index])
         case .importImage(let number): importImage(number)
@@ -138,6 +140,7 @@ extension World {
             refused(clients.jobs[number], refusal, by: machine, asked: entry.asked)
         case (.files(let asked), _): replied(to: asked, reply, by: machine, asked: entry.asked)
         case (.cancel(let number), .accepted): cancelAccepted(number, by: machine)
+        case (.update(let number, let update), .accepted): accepted(update, of: number, by: machine)
         case (.addSchedule(let number), _): replied(toAdding: number, reply, by: machine)
         case (.bulkCancel, .canceled(let tasks)): canceledInBulk(request, tasks, by: machine)
         case (.cancel(let number), .refused(let refusal)):

@@ -39,6 +39,7 @@ extension World {
     /// Passes a command of the core to the runtime.
     func perform(_ command: ContainerCommand, on id: ContainerID, of machine: Machine) {
         var refusal: ContainerEvent?
+        checkUpdates(command, on: id, of: machine)
         if case .start = command { checkStart(of: id, on: machine) }
         if case .noteEnd(.forfeited) = command { checkForfeit(of: id, on: machine) }
         if case .noteEnd(.drained) = command { checkMove(of: id, on: machine) }
@@ -128,6 +129,7 @@ extension World {
 
     private func liveBegan(_ id: ContainerID, on machine: Machine) {
         counts.starts += 1
+        updates.containers[id]?.started = now
         pauses.lastStart = now
         beginWork(of: id, on: machine)
         checkUndropped(id, on: machine)

@@ -17,7 +17,7 @@ extension World {
             bootstrapping ? .bootstrap(nonce: random.boots.next()) : isNew ? .join : .resume
         var boot = NodeBoot(
             image: image, key: machine.key, bootID: BootID(random.boots.next()),
-            seed: random.boots.next(), containers: machine.runtime.adoptable,
+            seed: random.boots.next(), containers: machine.runtime.adoptable.map(withAge),
             machine: machineID(of: machine), machineBoot: MachineBoot(machine.boots),
             wallTime: machine.clock.wall(at: now))
         boot.isKeyNew = machine.isKeyNew

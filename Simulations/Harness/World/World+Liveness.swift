@@ -23,6 +23,7 @@ extension World {
             bringBack()
         }
         settle()
+        auditMessages()
         auditSchedules()
         auditFiles()
         auditArrays()

@@ -37,6 +37,8 @@ extension World {
             if isStudy { log.claimAnswered(machine.index, at: now) }
         case .taskChanged(let task):
             noteRun(task, on: machine)
+            noteConfirmation(of: task, on: machine)
+            noteEnd(of: task, on: machine)
             noteSight(of: task, on: machine)
             noteDisowned(task, by: machine)
             noteFolderRow(of: task, on: machine)

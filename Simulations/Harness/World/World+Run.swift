@@ -124,6 +124,7 @@ extension World {
     private func runSafetyPhase() {
         guard checker.violation == nil else { return }
         planData()
+        planMessages()
         planTimedWork()
         plan()
         planMachineWork()
@@ -156,6 +157,8 @@ extension World {
         pauses.equip(&job.spec, for: scenario)
         equipMembers(of: &job, at: due)
         let number = clients.add(job)
+        planUpdates(of: number, at: due)
+        messages.equip(&clients.jobs[number].spec)
         queue.insert(.client(.submit(number)), at: due)
         if job.leavesTrees {
             let pause = files.random.duration(upTo: .seconds(2)).nanoseconds

@@ -38,6 +38,7 @@ extension World {
             if let reason = unsettled(job) { return reason }
         }
         if let reason = unsettledRank(among: present) { return reason }
+        if let reason = differingUpdates(among: present) { return reason }
         if absentees.isEmpty, checker.isAnythingLive { return "a task is still running" }
         for machine in present where !machine.runtime.isEmpty {
             let rest = machine.runtime.ids.first.map(\.description) ?? ""

@@ -86,6 +86,8 @@ package final class World {
     /// The containers whose programs had already exited when they were told to stop.
     var earlyExits: Set<ContainerID> = []
     var limits: LimitWorkload
+    var updates: UpdateWorkload
+    var messages: MessageWorkload
     var software: SoftwareWorkload
     var data: DataWorkload
     var checkpoints: CheckpointWorkload
@@ -154,6 +156,8 @@ package final class World {
         timed = TimeWorkload(seed: scenario.seed)
         drains = DrainWorkload(seed: scenario.seed)
         limits = LimitWorkload(seed: scenario.seed)
+        updates = UpdateWorkload(scenario)
+        messages = MessageWorkload(seed: scenario.seed)
         software = SoftwareWorkload(seed: scenario.seed)
         data = DataWorkload(seed: scenario.seed)
         checkpoints = CheckpointWorkload(seed: scenario.seed)
@@ -346,6 +350,7 @@ package final class World {
             queue.insert(
                 .tell(machine.index, instance: machine.instance, .portFound(id, 20_000)),
                 at: now + 1_000)
+        case .post(let id, _, let text): post(id, text, from: machine)
         case .checkSystemFiles(let paths): checkSystemFiles(paths, on: machine)
         case .keepKey:
             break  // The simulator never rotates keys.
@@ -363,6 +368,7 @@ package final class World {
         checkQueues(of: machine)
         checkShares(of: machine)
         checkLimitCounts(of: machine)
+        checkOverdueContainers(of: machine)
         if !clients.jobs.isEmpty {
             software.install(on: machine.index, duringFaults: isSafetyPhase)
         }
