@@ -42,9 +42,14 @@ struct member {
     pid_t process;
     int code;  // -1 while it runs
     enum cause cause;
-    uint64_t stop_at, kill_at;
+    uint64_t started, stop_at, kill_at;
+    bool has_timed_out;
     int pipes[2][2];  // of standard output and standard error
 };
+
+// `TaskSpec.timeLimitFile`; an older daemon mounts none.
+static const char time_limit_file[] = "/dev/.magpie-time-limit";
+enum { time_limit_look_ms = 1000 };
 
 static struct settings settings;
 static int signals;
@@ -99,22 +104,37 @@ static void handle_signals(struct member *member) {
     }
 }
 
-// Sends the signals that the member's timeout calls for; returns when the next one is due.
+// Sets the member's deadline by the limit in force, which a user may change at any time.
+static void read_time_limit(struct member *member) {
+    char text[32];
+    read_text(time_limit_file, text, sizeof text);
+    if (text[0] != 0) settings.timeout_ms = strtoull(text, NULL, 10);
+    member->stop_at = settings.timeout_ms > 0 ? member->started + settings.timeout_ms : UINT64_MAX;
+}
+
+// Sends the signals that the member's timeout calls for; returns when to call it again.
 static uint64_t enforce_timeout(struct member *member) {
+    static uint64_t next_look;
     uint64_t now = now_ms();
+    if (!member->has_timed_out && (now >= next_look || now >= member->stop_at)) {
+        read_time_limit(member);
+        next_look = now + time_limit_look_ms;
+    }
     // Reap first: the member may have exited in time while this process was blocked on the log.
     if (now >= member->stop_at) reap(member);
     if (member->code >= 0) return now;
     if (now >= member->stop_at) {
         signal_through_shells(member->process, settings.stop_signal, settings.grace_ms);
         if (member->cause == cause_exited) member->cause = cause_timed_out;
+        member->has_timed_out = true;
         member->stop_at = UINT64_MAX;
         member->kill_at = now + settings.grace_ms;
     } else if (now >= member->kill_at) {
         kill(member->process, SIGKILL);
         member->kill_at = UINT64_MAX;
     }
-    return member->stop_at < member->kill_at ? member->stop_at : member->kill_at;
+    if (member->has_timed_out) return member->kill_at;
+    return member->stop_at < next_look ? member->stop_at : next_look;
 }
 
 // Reads a pipe once and logs the output; returns the byte count.
@@ -178,7 +198,8 @@ static bool run_member(char **command) {
     struct failure failure;
     open_pipes(&member);
     log_start();
-    if (settings.timeout_ms > 0) member.stop_at = now_ms() + settings.timeout_ms;
+    member.started = now_ms();
+    if (settings.timeout_ms > 0) member.stop_at = member.started + settings.timeout_ms;
     member.process = start_program(command, member.pipes[0][1], member.pipes[1][1], &failure);
     if (member.process < 0) {
         log_output(stream_errors, failure.message, strlen(failure.message));

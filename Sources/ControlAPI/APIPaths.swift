@@ -14,6 +14,10 @@ package enum APIPaths {
     package static let limits = "/v1/limits"
     /// `POST`: sets or unsets some limits.
     package static let limitChange = "/v1/limits/change"
+    /// Where the caller's messages go: `GET` shows, `PUT` sets and `DELETE` removes that.
+    package static let notify = "/v1/notify"
+    /// `POST`: sends a test message.
+    package static let notifyTest = "/v1/notify/test"
     /// The dashboard's page.
     package static let dashboard = "/"
     /// Task counts, and the nodes with their measured use.

@@ -360,6 +360,7 @@ package final class ContainerRunner: @unchecked Sendable {
         case .perform(.pause): pauses.pause(paths)
         case .perform(.resume): pauses.resume(paths)
         case .perform(.holdSessions): sessions.hold(of: id)
+        case .perform(.setTimeLimit(let limit)): TimeLimitFile(paths).set(limit)
         case .perform(.remove): remove(paths)
         case .perform(.removeLayer): work.emptyLayer(paths)
         case .perform(.removeLog):

@@ -56,6 +56,8 @@ import Testing
         (task.ranks, task.headTask) = ([], "h")
         task.pause = PauseView(node: "n", since: "t", until: "t", startsOver: true)
         task.patienceSeconds = 1
+        (task.timeoutSeconds, task.maxParallel, task.held, task.first) = (1, 1, true, true)
+        task.changes = [ChangeView(option: "o", text: "t", by: "b", time: "t")]
         let amount = ResultsView.Amount(count: 1, checkpoints: 0, sizeBytes: 1, entries: 1)
         let removal = ResultsView.Removal(count: 1, time: "t", node: "n", cause: "c")
         task.results = ResultsView(state: "s", total: amount, unfetched: amount, removal: removal)
@@ -159,6 +161,26 @@ import Testing
         #expect(try keys(InputView(taken: 1)) == schema("Input"))
         #expect(try keys(TerminalView(rows: 1, columns: 1)) == schema("Terminal"))
         #expect(try keys(SubmitRequest(id: "i", spec: spec, ack: "1")) == schema("Submit"))
+    }
+
+    @Test func `every field of updates and destinations is described`() throws {
+        let failure = PostFailureView(status: 500, message: "m", node: "n", time: "t")
+        var destination = DestinationView(health: true, format: "f", origin: "o", waiting: 0)
+        (destination.lastSuccess, destination.lastFailure) = ("t", failure)
+        let task = TaskView(id: "i", state: "queued", command: ["a"], submitted: "t")
+        let samples: [String: any Encodable] = [
+            "Updated": UpdateReply(task: task, effects: []), "PostFailure": failure,
+            "Effect": UpdateReply.Effect(option: "o", inEffect: true, message: "m"),
+            "Change": ChangeView(option: "o", text: "t", by: "b", time: "t"),
+            "Destinations": NotifyView(submitter: "s", destinations: []),
+            "Destination": destination, "TestMessage": NotifyTestReply(failure: failure),
+        ]
+        for (name, sample) in samples {
+            let object = try JSONSerialization.jsonObject(with: JSONEncoder().encode(sample))
+            #expect(try Set(#require(object as? [String: Any]).keys) == schema(name), "\(name)")
+        }
+        #expect(try UpdateRequest.fieldNames == schema("Update"))
+        #expect(try NotifyRequest.fieldNames == schema("NewDestination"))
     }
 
     @Test func `every field of arrays, dependencies, schedules, retry and cancel is described`()

@@ -57,6 +57,7 @@ import TreeFixtures
             [
                 "POST /v1/tasks", "POST /v1/tasks/cancel", "POST /v1/blobs/missing",
                 "PUT /v1/blobs/{id}", "POST /v1/blobs", "POST /v1/trees", "POST /v1/schedules",
+                "GET /v1/notify", "PUT /v1/notify", "DELETE /v1/notify", "POST /v1/notify/test",
             ]
         ),
         (
@@ -65,7 +66,7 @@ import TreeFixtures
                 "POST /v1/tasks/{id}/cancel", "POST /v1/tasks/{id}/retry",
                 "POST /v1/tasks/{id}/exec", "POST /v1/tasks/{id}/attach",
                 "POST /v1/tasks/{id}/forward", "POST /v1/tasks/{id}/fetched",
-                "POST /v1/tasks/{id}/discard",
+                "POST /v1/tasks/{id}/discard", "POST /v1/tasks/{id}/update",
                 "POST /v1/tasks/{id}/signal", "POST /v1/tasks/{id}/snapshot",
                 "POST /v1/calls/{id}/input", "POST /v1/calls/{id}/resize",
                 "POST /v1/trees/{id}/copies", "POST /v1/images", "POST /v1/images/pull",

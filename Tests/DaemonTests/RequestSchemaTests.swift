@@ -81,6 +81,8 @@ import Testing
         "launcher":% | false null true,"nodes":2 | true true,"nodes":null
         "nodes":2,% | "network":"host" "hostname":"@node" "stdin":true "on_partition":"rerun" | "network":"none" "network":"outbound" "userns":true "hostname":"a" "preemptible":true "on_partition":"wait" "array":{"indices":"1"}
         "priority":% | -1000 1000 | -1001 1001
+        "first":% | true false null | 1
+        "hold":% | true false null | 1
         "not_before":% | "1970-01-01T00:00Z" "2030-12-31t23:59:60.5+0100" | "2030-01-01" "2030-01-01T00:00:00" "1969-01-01T00:00Z" "2030-13-01T00:00Z"
         "user":% | "a:0" "<255*a>" | "" "a:" "a:b:c" "a\tb" "<256*a>"
         "hostname":% | "A.b-" "<64*a>" | "" "-a" "a_b" "<65*a>"
@@ -103,6 +105,11 @@ import Testing
         POST /v1/tasks/{id}/retry %
         % | {} {"ack":null} {"fresh":true} {"from":"a"} | {"x":1} {"fresh":1} {"from":1}
         {"changes":%} | null {} {"memory":4194304,"timeout_seconds":null} | {"name":"a"} {"memory":"1G"}
+        POST /v1/tasks/{id}/update {%}
+        % | "hold":false "first":true,"hold":null "unlimited":true | "hold":null "unlimited":false "hold":1 "memory":1
+        "timeout_seconds":% | 0.001 999999999 | 0 1000000000 "1"
+        "priority":% | -1000 1000 | -1001 1001
+        "max_parallel":% | | 0 16385
         POST /v1/tasks/{id}/signal {"signal":%}
         % | 1 64 | 0 65 "1" null
         POST /v1/tasks/{id}/exec {"command":%}

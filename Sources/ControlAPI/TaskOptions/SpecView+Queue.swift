@@ -32,7 +32,53 @@ extension SpecView {
             help: "Start no earlier than this: a local time such as 22:00 or 2027-01-31T22:00, "
                 + "or a delay such as +90m.",
             apiHelp: "Start no earlier than this time, given as RFC 3339."),
+        TaskOption(
+            "first", .init("first"), view: \.first, spec: \.isFirst, type: .flag,
+            help: "Go ahead of the submitter's other tasks, and of nobody else's."),
+        TaskOption(
+            "hold", .init("hold"), view: \.hold, spec: \.isHeld, type: .flag,
+            help: "Wait until released with 'client update --release'.",
+            apiHelp: "Wait until released through /v1/tasks/{id}/update."),
+        TaskOption(
+            "notify", .init("notify", value: "events"), view: \.notify, spec: \.notify,
+            type: .events,
+            help: "Send a message for these events, separated by commas: "
+                + "\(NotifyEvents.names.map(\.key).joined(separator: ", ")), all or none (default: "
+                + "a detached task's failure, its end after a minute, and time-90)."),
     ]
+}
+
+extension TaskSpec {
+    /// Whether the task goes first; the accepting node fills in the time.
+    fileprivate var isFirst: Bool {
+        get { firstSince != nil }
+        set { firstSince = newValue ? WallTime(milliseconds: 0) : nil }
+    }
+}
+
+extension OptionType<String, NotifyEvents> {
+    private static let groups: KeyValuePairs<String, NotifyEvents> = [
+        "none": [], "all": [.start, .end, .fail, .requeue, .time90],
+    ]
+
+    fileprivate static let events = parsed(
+        { (text) throws(InvalidInput) in
+            var events: NotifyEvents = []
+            let known = Array(NotifyEvents.names) + Array(groups)
+            for word in text.fields(separatedBy: ",") {
+                guard let event = known.first(where: { $0.key == word.lowercased() }) else {
+                    throw InvalidInput(
+                        "'\(word)' is no event; use \(known.map(\.key).joined(separator: ", "))")
+                }
+                events.formUnion(event.value)
+            }
+            return events
+        },
+        show: { events in
+            guard events != .attached else { return nil }
+            let names = NotifyEvents.names.filter { events.contains($0.value) }.map(\.key)
+            return names.isEmpty ? "none" : names.joined(separator: ",")
+        })
 }
 
 extension OptionType<Int32, Int32> {

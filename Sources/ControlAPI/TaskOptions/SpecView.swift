@@ -109,6 +109,12 @@ package struct SpecView: Hashable, Sendable {
     package var priority: Int32?
     /// Whether the task may be stopped to make room for a task that precedes it in queue order.
     package var preemptible: Bool?
+    /// Whether the task goes ahead of its submitter's other tasks.
+    package var first: Bool?
+    /// Whether the task waits until it is released.
+    package var hold: Bool?
+    /// The events that the submitter gets a message about, separated by commas.
+    package var notify: String?
     /// The earliest start, as RFC 3339.
     package var notBefore: String?
     /// The container's options, flattened into this object in JSON.

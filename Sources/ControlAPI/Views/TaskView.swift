@@ -78,6 +78,14 @@ package struct TaskView: Codable, Hashable, Sendable {
     package var headTask: String?
     /// The priority; absent from an older node.
     package var priority: Int32?
+    /// The time limit in force, of the task or of each array member; absent before 0.7.0.
+    package var timeoutSeconds: Double?
+    /// An array's `--max-parallel` in force; absent before 0.7.0.
+    package var maxParallel: Int?
+    /// Present while the task is held, or goes ahead of its submitter's others.
+    package var held, first: Bool?
+    /// Who has changed or canceled the task, oldest first: the latest change of each setting.
+    package var changes: [ChangeView]?
     /// The schedule's ID, if the task is a scheduled run.
     package var schedule: String?
     /// The task's newest checkpoint; absent from task lists.
@@ -101,6 +109,9 @@ package struct TaskView: Codable, Hashable, Sendable {
         case unconfirmed, usage, name, labels, spec, outputs, array, dependencies, member
         case submitter, priority, schedule, waiting
         case checkpoint, ranks, pause, results, causes, gpus
+        case held, first, changes
+        case timeoutSeconds = "timeout_seconds"
+        case maxParallel = "max_parallel"
         case keptUntil = "kept_until"
         case patienceSeconds = "patience_seconds"
         case headTask = "head_task"
@@ -180,6 +191,11 @@ package struct TaskView: Codable, Hashable, Sendable {
         try fields.encodeIfPresent(pause, forKey: .pause)
         try fields.encodeIfPresent(gpus, forKey: .gpus)
         try fields.encodeIfPresent(patienceSeconds, forKey: .patienceSeconds)
+        try fields.encodeIfPresent(timeoutSeconds, forKey: .timeoutSeconds)
+        try fields.encodeIfPresent(maxParallel, forKey: .maxParallel)
+        try fields.encodeIfPresent(held, forKey: .held)
+        try fields.encodeIfPresent(first, forKey: .first)
+        try fields.encodeIfPresent(changes, forKey: .changes)
     }
 }
 

@@ -6,6 +6,8 @@ struct APIControllers: Sendable {
     let rules: SubmissionRules
     let taskList: TaskListController
     let tasks: TaskController
+    let updates: UpdateController
+    let notify: NotifyController
     let results: ResultController
     let submissions: SubmissionController
     let exec: ExecController
@@ -37,6 +39,8 @@ struct APIControllers: Sendable {
         rules = SubmissionRules(driver, finder, access)
         taskList = TaskListController(driver, scanner)
         tasks = TaskController(driver, finder, trees, scanner, replies)
+        updates = UpdateController(driver, finder)
+        notify = NotifyController(driver)
         results = ResultController(driver, finder)
         submissions = SubmissionController(driver, finder, rules, trees)
         exec = ExecController(driver, finder)

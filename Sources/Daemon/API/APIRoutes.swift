@@ -47,6 +47,7 @@ extension APIRoute {
         APIRoute(.get, task + "/events", .everyRole) { $0.events.task },
         APIRoute(.post, task + "/cancel", .changeOwnTask) { $0.tasks.cancel },
         APIRoute(.post, APIPaths.bulkCancel, .create) { $0.tasks.cancelMatching },
+        APIRoute(.post, task + "/update", .changeOwnTask) { $0.updates.update },
         APIRoute(.post, task + "/retry", .changeOwnTask) { $0.submissions.retry },
         APIRoute(.post, task + "/fetched", .changeOwnTask) { $0.results.fetched },
         APIRoute(.post, task + "/discard", .changeOwnTask) { $0.results.discard },
@@ -79,6 +80,10 @@ extension APIRoute {
         APIRoute(.get, APIPaths.limits, .everyRole) { $0.limits.list },
         APIRoute(.post, APIPaths.limitChange, .admin) { $0.limits.change },
         APIRoute(.get, APIPaths.events, .everyRole) { $0.events.cluster },
+        APIRoute(.get, APIPaths.notify, .create.notForTasks) { $0.notify.show },
+        APIRoute(.put, APIPaths.notify, .create.notForTasks) { $0.notify.set },
+        APIRoute(.delete, APIPaths.notify, .create.notForTasks) { $0.notify.remove },
+        APIRoute(.post, APIPaths.notifyTest, .create.notForTasks) { $0.notify.test },
 
         APIRoute(.get, APIPaths.images, .everyRole) { $0.images.list },
         APIRoute(.post, APIPaths.images, .create.notForTasks) { $0.images.importImage },

@@ -46,6 +46,10 @@ extension TaskView {
         results?.earlier = earlier.isEmpty ? nil : earlier
         array = ArrayProgressView(task)
         (submitter, priority) = (task.spec.submitter, task.spec.priority)
+        (timeoutSeconds, maxParallel) = (task.spec.timeLimit?.seconds, task.spec.array?.parallelMax)
+        held = task.spec.isHeld && !task.state.isTerminal ? true : nil
+        first = task.spec.firstSince == nil ? nil : true
+        changes = task.changes.map(ChangeView.init).nonEmpty
         headTask = task.spec.submittingTask?.description
         schedule = task.spec.owningSchedule?.description
         if !task.ranks.isEmpty { ranks = task.ranks.map(RankView.init) }

@@ -33,7 +33,7 @@ struct AccessRule: Sendable {
         case closed
     }
 
-    /// This rule, but closed to tasks; for routes that change schedules or images.
+    /// This rule, but closed to tasks; for the routes of schedules, images and messages.
     var notForTasks: AccessRule {
         AccessRule(roles: roles, ownerLookup: ownerLookup, forTasks: .closed)
     }
@@ -73,7 +73,8 @@ struct AccessRule: Sendable {
         let caller = context.caller
         guard caller.task == nil || forTasks != .closed else {
             throw AccessDenied.forbidden(
-                "a task cannot change schedules or images; use a client outside the task")
+                "a task cannot change schedules or images, or use messages; use a client outside the task"
+            )
         }
         guard let roles, !roles.contains(caller.role), !(admitsNodeAdmins && caller.isNodeAdmin)
         else { return context }

@@ -9,10 +9,22 @@ extension NodeRequest {
         case .schedule(.pause(let id)), .schedule(.resume(let id)), .schedule(.remove(let id)),
             .schedule(.runNow(let id, _, _)):
             [("schedule", "\(id)")]
-        case .cancelMatching(let filter, let submitter):
+        case .cancelMatching(let filter, let submitter, _):
             [
                 ("names", NodeRequest.list(filter.names)),
                 ("labels", NodeRequest.list(filter.labels)), ("submitter", submitter),
+            ]
+        case .update(_, let update):
+            [
+                ("timeout_seconds", update.timeLimit.map { "\($0.seconds)" }),
+                ("priority", update.priority?.description), ("first", update.isFirst?.description),
+                ("hold", update.isHeld?.description),
+                ("max_parallel", update.parallelMax?.description),
+            ]
+        case .setDestination(let recipient, let destination):
+            [
+                ("health", recipient.isForHealth ? "true" : nil),
+                ("origin", destination.flatMap { try? PostURL($0.url).origin }),
             ]
         case .signal(_, let number): [("signal", "\(number)")]
         case .openExecSession(_, .program(let program)):

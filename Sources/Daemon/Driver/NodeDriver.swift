@@ -25,6 +25,8 @@ final class NodeDriver: @unchecked Sendable {
     let blobs: BlobService
     /// Connections that are forwarded to tasks.
     let forwards: ForwardService
+    /// Posts messages to users' chat services.
+    let poster: MessagePoster
     private var listeners: [ContainerListeners] = []
     let queueHistory = QueueHistory()
     let dataDirectory: String
@@ -59,8 +61,9 @@ final class NodeDriver: @unchecked Sendable {
 
     init(
         loop: any EventLoop, transport: Transport, runner: ContainerRunner?, images: ImageStore,
-        dataDirectory: String, logger: Logger
+        dataDirectory: String, postRules: PostRules = PostRules(), logger: Logger
     ) {
+        poster = MessagePoster(rules: postRules)
         self.images = ImageService(store: images)
         blobs = BlobService(
             images: self.images, runner: runner, transport: transport, logger: logger)
@@ -298,6 +301,11 @@ final class NodeDriver: @unchecked Sendable {
             if let port = ports.next() { report(.portFound(id, port)) }
         case .checkSystemFiles(let paths):
             Task { [self] in report(.systemFilesChecked(missing: await hostRoot.missing(paths))) }
+        case .post(let id, let destination, let text):
+            let ips = members.map(\.address.ip) + NetworkInterface.all.map(\.ip)
+            Task { [self] in
+                report(.posted(id, await poster.post(text, to: destination, nodeIPs: ips)))
+            }
         case .reply(let request, let reply):
             replies.removeValue(forKey: request)?.succeed(reply)
         case .observe(let observation):

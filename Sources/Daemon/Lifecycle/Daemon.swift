@@ -89,7 +89,9 @@ enum Daemon {
             loop: loop, identity: try StreamIdentity(seed: try directory.keys.seed()))
         let driver = NodeDriver(
             loop: loop, transport: transport, runner: runner, images: images,
-            dataDirectory: settings.dataDirectory, logger: logger)
+            dataDirectory: settings.dataDirectory,
+            postRules: PostRules(prefixes: settings.notifyPrefixes, apiPort: settings.api?.port),
+            logger: logger)
         let (store, image, damage) = try DurableStore.recover(path: path) {
             driver.persisted($0)
         }

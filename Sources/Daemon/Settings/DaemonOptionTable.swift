@@ -211,6 +211,14 @@ struct DaemonOptionTable {
         toggle: "allow-outbound-network",
         help: "Allow tasks to use --network outbound. Needs slirp4netns.")
 
+    let notifyPrefixes = DaemonOption<[PostURL?]>(
+        repeatable: "allow-notify", value: "prefix", default: PostRules.usualPrefixes,
+        help: """
+            Allow messages to URLs below this one, such as https://chat.example.org/hooks/, or \
+            none. Replaces the default: the HTTPS addresses of ntfy, Slack and Discord. Repeatable.
+            """
+    ) { $0 == "none" ? nil : try PostURL($0) }
+
     let defaultOnPartition = DaemonOption<PartitionPolicy>(
         "default-on-partition", value: "policy",
         completion: .list(PartitionPolicy.allCases.map(\.rawValue)), default: .pause,

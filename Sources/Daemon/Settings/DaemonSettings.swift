@@ -33,6 +33,8 @@ struct DaemonSettings {
     var capabilitiesAllowed: [String]
     var allowsHostNetwork: Bool
     var allowsOutboundNetwork: Bool
+    /// The URL prefixes that messages may be posted below.
+    var notifyPrefixes: [PostURL]
     var defaultNetwork: NetworkMode
     var defaultOnPartition: PartitionPolicy
     var runtime: String?
@@ -113,6 +115,7 @@ struct DaemonSettings {
         logOutput = LogOutput(format: try read(\.logFormat), node: name)
         takesTasks = try !read(\.takesNoTasks)
         allowsOutboundNetwork = try read(\.allowsOutboundNetwork)
+        notifyPrefixes = try read(\.notifyPrefixes).compactMap { $0 }
         defaultOnPartition = try read(\.defaultOnPartition)
         defaultNetwork = try read(\.defaultNetwork)
         guard defaultNetwork == .none || allowsOutboundNetwork || !takesTasks else {

@@ -41,9 +41,10 @@ struct ContainerRecovery {
         let instance = paths.binding == .none ? nil : guards[paths].current ?? 0
         let made = ContainerStateMachine.Made(
             program: Files.number(paths.pidFile), guardInstance: instance)
-        let found = AdoptedContainer(
+        var found = AdoptedContainer(
             id: paths.id, state: wasStarted ? .started : .created,
             age: paths.program.flatMap(ProcessUsage.age))
+        found.followsTimeLimit = TimeLimitFile(paths).exists
         return (found, .adopted(made, wasStarted: wasStarted), monitor)
     }
 

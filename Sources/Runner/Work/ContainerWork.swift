@@ -60,6 +60,9 @@ struct ContainerWork {
                 plan = try ClientFolder(paths).stage(plan, program: program)
                 try bundles.checkProgram(plan)
             }
+            if plan.spec.isSupervisedJob || chunk?.hasSeveralMembers == true {
+                plan = try TimeLimitFile(paths).stage(plan)
+            }
             if let rank = Rank(plan.spec), rank.hasLauncher {
                 plan = try stageHelper(of: rank, plan, paths)
             } else if let chunk {

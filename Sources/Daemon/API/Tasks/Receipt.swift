@@ -30,6 +30,11 @@ struct Receipt: Sendable {
                 "on a node of release 0.3.0 or earlier, the task runs as UID \(account.user) "
                     + "without capabilities, and not as the container's own user")
         }
+        if let spec = node.spec(of: task), spec.notify?.subtracting(.attached).isEmpty == false,
+            node.destination(of: Recipient(name: spec.submitter ?? "")) == nil
+        {
+            notices.append("no message is sent until you say where to: client notify set URL")
+        }
         if let text = wait?.text { notices.append(text) }
     }
 

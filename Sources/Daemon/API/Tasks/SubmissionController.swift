@@ -23,7 +23,8 @@ struct SubmissionController: Sendable {
         let body: SubmitRequest = try await context.decode()
         var view = body.spec
         view.dependencies = try await resolvingParents(of: view.dependencies)
-        let (spec, notices) = try await rules.spec(of: view, id: body.id)
+        var (spec, notices) = try await rules.spec(of: view, id: body.id)
+        if try context.query.flag("attached") { spec.notify = spec.notify ?? .attached }
         let id = try await rules.chosenID(body.id, by: context.caller)
         return try await store(spec, id: id, ack: body.ack, notices: notices, context)
     }
@@ -113,7 +114,11 @@ struct SubmissionController: Sendable {
     private func store(
         _ requested: TaskSpec, id: TaskID?, ack: String?, notices: [String], _ context: APIContext
     ) async throws -> Response {
-        let spec = try await rules.authorized(requested, for: context.caller)
+        var spec = try await rules.authorized(requested, for: context.caller)
+        if spec.array != nil {
+            // Let the array's `--max-parallel` be raised to the default later.
+            spec.parallelCeiling = UInt32(max(spec.gateWidth, ArraySpec.usualParallelMax))
+        }
         let reply = try await driver.ask(
             .submit(spec, id: id, ack: try AckLevel(requested: ack)), audit: context.audit)
         return try await Receipt.response(

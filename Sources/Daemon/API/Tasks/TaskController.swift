@@ -61,6 +61,12 @@ struct TaskController: Sendable {
                     of: subject.waiter(in: $0), in: $0, at: NodeDriver.now, for: context.caller)
             }
         }
+        if view.waiting != nil, try context.query.flag("forecast") {
+            let wait = view.waiting
+            view.waiting = try await scanner.run(on: { ($0, NodeDriver.now) }) { node, now in
+                wait?.addingLatestStart(of: subject.waiter(in: node), in: node, at: now)
+            }
+        }
         return try .json(view.shown(to: context.caller))
     }
 
@@ -161,7 +167,8 @@ struct TaskController: Sendable {
         let encode = { @Sendable in
             try await scanner.run(on: { ($0, NodeDriver.now) }) { node, now in
                 let task = subject.waiter(in: node)
-                let waiting = WaitView(of: task, in: node, at: now, for: caller)
+                let waiting = WaitView(of: task, in: node, at: now, for: caller)?
+                    .addingLatestStart(of: task, in: node, at: now)
                 let views = node.why(task, at: now).map {
                     WhyView(node: $0.name, reason: $0.reason, ahead: $0.ahead, waiting: waiting)
                 }
@@ -177,20 +184,21 @@ struct TaskController: Sendable {
     func cancel(_ context: APIContext) async throws -> Response {
         switch try await finder.subject(of: context) {
         case .task(let id), .array(let id):
-            try await driver.ask(.cancel(id), audit: context.audit)
+            try await driver.ask(.cancel(id, by: context.caller.name), audit: context.audit)
             return .accepted
         case .member(let member):
-            try await cancel(member, audit: context.audit)
+            try await cancel(member, by: context.caller.name, audit: context.audit)
             return .accepted
         }
     }
 
     /// Cancels a waiting array member, and returns once the lock guarantees it can never start.
-    private func cancel(_ member: ArrayMember, audit: AuditEntry?) async throws {
+    private func cancel(_ member: ArrayMember, by author: String, audit: AuditEntry?) async throws {
         // Retry the cancel: the lock ignores it while a node holds the chunk, but that claim may
         // end.
         for round in 0..<Self.memberCancelRoundsMax {
-            try await driver.ask(.cancelMember(member.chunk), audit: round == 0 ? audit : nil)
+            try await driver.ask(
+                .cancelMember(member.chunk, by: author), audit: round == 0 ? audit : nil)
             let chunk = try await driver.chunk(member.chunk, waitAtMost: .seconds(1)) {
                 $0.state == .running || $0.state.isTerminal || $0.isCancelRequested
             }
@@ -239,7 +247,7 @@ struct TaskController: Sendable {
                 "a request may have at most \(CancelRequest.countMax) names and as many labels; "
                     + "split the list")
         }
-        let cancel = NodeRequest.cancelMatching(filter, submitter: submitter)
+        let cancel = NodeRequest.cancelMatching(filter, submitter: submitter, by: caller.name)
         guard case .canceled(let ids) = try await driver.ask(cancel, audit: context.audit) else {
             throw Refusal(.unavailable, "the cancellation was not confirmed; try again")
         }

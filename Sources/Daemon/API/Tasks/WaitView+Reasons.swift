@@ -23,4 +23,16 @@ extension WaitView {
         }
         self.init(wait)
     }
+
+    /// Adds the latest start of a task that waits for room; it scans the table, so `node` must be
+    /// a copy.
+    func addingLatestStart(of task: TaskID, in node: Node, at now: Instant) -> WaitView {
+        let kinds: [WaitReason.Kind] = [.noRoom, .keptRoom, .turn, .ranks]
+        guard latestStart == nil, kinds.contains(where: { $0.rawValue == kind }) else {
+            return self
+        }
+        var view = self
+        view.latestStart = node.latestStart(of: task, at: now)?.description
+        return view
+    }
 }

@@ -4,6 +4,7 @@ import Model
 @testable import Content
 @testable import Execution
 @testable import Messaging
+@testable import Notifications
 @testable import Scheduling
 @testable import Table
 
@@ -20,6 +21,10 @@ enum ClusterDecoders {
         ByteDecoder("Content.DataMessage", .canonical) { try DataMessage(decoding: $0).encoded },
         ByteDecoder(DataMount.self),
         ByteDecoder(DataVersion.self),
+        ByteDecoder("Notifications.DestinationMessage", .canonical) {
+            try DestinationMessage(decoding: $0).encoded
+        },
+        ByteDecoder(DestinationTable.Row.self),
         ByteDecoder(DotPage.self),
         ByteDecoder(DrainMessage.self, .settled),
         ByteDecoder(ImageCatalog.Row.self),
@@ -33,6 +38,7 @@ enum ClusterDecoders {
         ByteDecoder(ResultMarks.self),
         ByteDecoder(ResultPage.self),
         ByteDecoder(RowPatch.self),
+        ByteDecoder(SentMarks.self),
         // Decoding skips unreadable deltas, so re-encoding may change the bytes.
         ByteDecoder(TableDeltas.self, .settled),
         ByteDecoder(TableMessage.self, .settled),
@@ -42,6 +48,8 @@ enum ClusterDecoders {
         ByteDecoder(TaskRecord.Submission.self, .settled),
         // Older rows lack `endSeenMinutes`, which re-encoding adds.
         ByteDecoder(TaskRow.self, .settled),
+        ByteDecoder(TaskUpdates.Register.self),
+        ByteDecoder(TimeLimitAnswer.self),
         ByteDecoder(UseMessage.self),
         ByteDecoder("Content.ImageMessage", .canonical) { bytes in
             try ImageMessage(decoding: bytes).encoded

@@ -38,6 +38,7 @@ enum ModelDecoders {
         ByteDecoder(LogStart.self),
         ByteDecoder(MachineID.self),
         ByteDecoder(MemberIndices.self),
+        ByteDecoder(NotifyEvents.self),
         ByteDecoder(NodeDrain.self, .settled),
         ByteDecoder(NodeID.self),
         ByteDecoder(OutcomeReason.self),

@@ -1,0 +1,64 @@
+import Glibc
+import Model
+import NIOCore
+
+/// Where this daemon may post messages.
+struct PostRules: Sendable {
+    /// The prefixes that a node allows by default.
+    static let usualPrefixes = [
+        "https://ntfy.sh/", "https://hooks.slack.com/", "https://discord.com/api/webhooks/",
+        "https://discordapp.com/api/webhooks/",
+    ].compactMap { try? PostURL($0) }
+
+    /// The prefixes of `--allow-notify`.
+    var prefixes: [PostURL] = []
+    /// The TCP port of this node's API, which the other nodes probably have too.
+    var apiPort: UInt16?
+
+    /// Throws unless a prefix allows the URL.
+    func check(_ url: PostURL) throws(PostFailure) {
+        guard !prefixes.contains(where: url.lies) else { return }
+        let allowed = prefixes.map { $0.origin + $0.path }.joined(separator: ", ")
+        throw PostFailure(
+            "the daemon may not post there; start it with --allow-notify \(url.origin)/"
+                + (allowed.isEmpty ? "" : ", or use \(allowed)"))
+    }
+
+    /// Throws if the URL's host has resolved to an address that no message may go to.
+    ///
+    /// `nodeIPs` are the addresses of this machine and of the cluster's other nodes.
+    func check(_ address: SocketAddress, of url: PostURL, nodeIPs: [[UInt8]]) throws(PostFailure) {
+        let ip = address.plainIP
+        let isLocal =
+            ip.count == 4 ? [0, 127].contains(ip[0]) : ip.dropLast().allSatisfy { $0 == 0 }
+        let isLinkLocal =
+            ip.starts(with: [169, 254]) && ip.count == 4
+            || ip.count == 16 && ip[0] == 0xFE && ip[1] & 0xC0 == 0x80
+        // The prefix that allows the URL has the same host.
+        let isSpelledOut =
+            (try? SocketAddress(ipAddress: url.host, port: 0)) != nil
+            || url.host == "localhost" && isLocal
+        if isLocal || isLinkLocal, !isSpelledOut {
+            throw PostFailure(
+                "\(url.host) has a loopback or link-local address; for that, --allow-notify and the "
+                    + "URL must name the address itself")
+        }
+        if url.port == apiPort, isLocal || nodeIPs.contains(ip) {
+            throw PostFailure("\(url.origin) is a node's own API, which gets no messages")
+        }
+    }
+}
+
+extension SocketAddress {
+    /// The bytes of the IP address: four for IPv4, also if it is mapped into IPv6.
+    fileprivate var plainIP: [UInt8] {
+        switch self {
+        case .v4(let address): return withUnsafeBytes(of: address.address.sin_addr, Array.init)
+        case .v6(let address):
+            let bytes = withUnsafeBytes(of: address.address.sin6_addr, Array.init)
+            let mapped = [UInt8](repeating: 0, count: 10) + [0xFF, 0xFF]
+            return bytes.starts(with: mapped) ? Array(bytes.suffix(4)) : bytes
+        case .unixDomainSocket: return [0, 0, 0, 0]
+        }
+    }
+}
