@@ -377,6 +377,18 @@ struct OptionSample: CustomTestStringConvertible, Sendable {
             line: #"""
                 client run --data pets@3f2a:/work/data true
                 """#),
+        OptionSample(
+            testDescription: "held, first, and with messages",
+            request: #"""
+                {"command":["true"],"first":true,"hold":true,"notify":"FAIL,start"}
+                """#,
+            wire: "LAEGAQR0cnVlBQVkgICAIAYCgAQIAQELBYCQ38BKOwEHiAEBAYkBAQCLAQEF",
+            shown: #"""
+                {"command":["true"],"cpus":0.1,"first":true,"grace_seconds":10,"hold":true,\#
+                "memory":67108864,"network":"none","notify":"start,fail","on_partition":"rerun",\#
+                "pids":4096,"restart":"on-node-loss","unnamed_limits":["cpus","memory","pids"]}
+                """#,
+            line: "client run --first --hold --notify start,fail true"),
     ]
 
     /// The properties of the released OpenAPI schema `Spec`, without their descriptions.

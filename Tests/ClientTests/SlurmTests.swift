@@ -165,7 +165,7 @@ import Testing
     @Test(arguments: [
         ("--nodes=4", "fewer than 4 nodes"), ("-N 3-2", "--nodes"), ("--uid 0", "--uid"),
         ("-N2 -n1", "idle"), ("-N2 -a 1-2", "--array"), ("-N3 -c5", "cpu=5"),
-        ("-H", "--hold"), ("--bogus", "--bogus"), ("--me 1", "ambiguous"), ("-t", "--time"),
+        ("--bogus", "--bogus"), ("--me 1", "ambiguous"), ("-t", "--time"),
         ("-t 1.5", "--time"), ("--mem 1.5G", "--mem"), ("--mem 99T", "not available"),
         ("-c 0", "--cpus-per-task"), ("-p none", "invalid partition"), ("-C a|b", "--constraint"),
         ("-N1 -n4 --ntasks-per-node=2", "needs 2 nodes"),
@@ -184,9 +184,15 @@ import Testing
     }
 
     @Test func `harmless options get one warning`() throws {
-        let warning = try arguments("--mail-type=END --mail-type ALL -A lab -J x").warning
-        #expect(warning?.hasSuffix(": --account, --mail-type") == true)
+        let warning = try arguments("--mail-user=a --mail-user b -A lab -J x").warning
+        #expect(warning?.hasSuffix(": --account, --mail-user") == true)
         #expect(try arguments("-J x").warning == nil)
+    }
+
+    @Test func `a hold and mail types become the task's options`() throws {
+        #expect(try spec("-H").hold == true)
+        #expect(try spec("--mail-type=BEGIN,time_limit_80").notify == "start,time-80")
+        #expect(try spec("--mail-type=ALL").notify == "start,end,fail,requeue")
     }
 
     @Test func `a script reads the same however it was saved`() throws {

@@ -68,7 +68,7 @@ struct SlurmJobTests {
 
     private func checkArray() async throws {
         let result = try await run("sbatch --wait --parsable job.sh")
-        #expect(result.code == 2 && result.errors.contains("--mail-type"), "\(result.errors)")
+        #expect(result.code == 2 && result.errors.contains("client notify set"), "\(result.errors)")
         let job = result.output.trimmingCharacters(in: .newlines)
         #expect(
             try await output("sacct -nXPj \(job) -o JobID,State,ExitCode")

@@ -88,7 +88,7 @@ class Workspace:
         inputs.mkdir()
         (inputs / "identity").write_bytes(pickle.dumps((secret, self._id)))
         # A worker holds no work worth waiting for: its calls go to another one.
-        options: dict[str, Option] = {"on_partition": "rerun"}
+        options: dict[str, Option] = {"on_partition": "rerun", "notify": "none"}
         if self.has_started:
             options["at"] = None
         outputs = [f"{CALLS}/{RESULTS}", f"{CALLS}/{BATCHES}"]

@@ -39,8 +39,7 @@ struct ClientCommand: AsyncParsableCommand {
                 subcommands: [
                     InitCommand.self, RunCommand.self, ListCommand.self, StatusCommand.self,
                     LogsCommand.self, CopyCommand.self, UndoCommand.self, CompareCommand.self,
-                    WaitCommand.self,
-                    CancelCommand.self,
+                    WaitCommand.self, UpdateCommand.self, CancelCommand.self,
                 ]),
             CommandGroup(
                 name: "Task",
@@ -52,7 +51,7 @@ struct ClientCommand: AsyncParsableCommand {
                 name: "Monitoring",
                 subcommands: [
                     TopCommand.self, DashboardCommand.self, StatsCommand.self, UsageCommand.self,
-                    EventsCommand.self,
+                    EventsCommand.self, NotifyCommand.self,
                 ]),
             CommandGroup(
                 name: "Cluster",

@@ -27,6 +27,8 @@ extension ServerError {
             return "put a member's index in place of {}"
         }
         if ReleasedError.unknownField("data").isSaid(by: message) { return "use data sets" }
+        if ReleasedError.unknownField("first").isSaid(by: message) { return "put a task first" }
+        if ReleasedError.unknownField("hold").isSaid(by: message) { return "hold a task" }
         if ReleasedError.unknownField("grid").isSaid(by: message) { return "run a grid" }
         if ReleasedError.unknownField("replace_in_words").isSaid(by: message) {
             return "replace {} inside a word"
@@ -36,9 +38,18 @@ extension ServerError {
     }
 
     /// The spec to resubmit after an older node rejected an unknown `local…` field: `spec` without
-    /// its most recently introduced `local…` fields.
+    /// its most recently introduced `local…` fields, or without `notify`.
     func acceptable(insteadOf spec: SpecView) -> SpecView? {
         var older = spec
+        if let events = older.notify.take(),
+            ReleasedError.unknownField("notify").isSaid(by: message)
+        {
+            if events != "none" {
+                Output.notice("no message will be sent: the node is too old for that")
+            }
+            return older
+        }
+        older = spec
         // Each time the node rejects the spec, drop the fields added by one more release: 0.6.0,
         // then 0.5.0, then 0.4.0.
         (older.localCommit, older.localChanges) = (nil, nil)

@@ -8,12 +8,15 @@ import NIOHTTP1
 // Each retries until a node answers. A retry is safe because it carries the same task ID.
 extension Connection {
     /// Submits a task; after a missed reply, retries for up to `absenceMax`.
-    package func submit(_ request: SubmitRequest, absenceMax: Duration = Outage.lengthMax)
-        async throws -> SubmitReply
-    {
+    ///
+    /// With `isAttached`, the caller stays with the task, so its submitter gets no message.
+    package func submit(
+        _ request: SubmitRequest, isAttached: Bool = false, absenceMax: Duration = Outage.lengthMax
+    ) async throws -> SubmitReply {
+        let path = APIPaths.tasks + (isAttached ? "?attached=true" : "")
         do {
             return try await submit(
-                request, to: APIPaths.tasks, Self.subject(request.id), errorCode: 125, absenceMax)
+                request, to: path, Self.subject(request.id), errorCode: 125, absenceMax)
         } catch let failure as ClientFailure {
             if let feature = failure.refusal?.lackedFeature {
                 throw ClientFailure(upgradeAdvice(for: feature), code: 125)
@@ -21,7 +24,8 @@ extension Connection {
             guard let spec = failure.refusal?.acceptable(insteadOf: request.spec) else {
                 throw failure
             }
-            return try await submit(SubmitRequest(id: request.id, spec: spec, ack: request.ack))
+            return try await submit(
+                SubmitRequest(id: request.id, spec: spec, ack: request.ack), isAttached: isAttached)
         }
     }
 

@@ -89,15 +89,28 @@ struct StatusPage {
     }
 
     static func fields(of wait: WaitView) -> [Field] {
-        [("Waiting", wait.reason), ("Time left", wait.timeLeft), ("Remedy", wait.remedy)]
+        let start = WallTime(api: wait.latestStart).map {
+            "\(ClockZone.local.text($0)) (\(DurationText.distance(to: $0, now: .now))), unless more is submitted"
+        }
+        return [
+            ("Waiting", wait.reason), ("Time left", wait.timeLeft), ("Latest start", start),
+            ("Remedy", wait.remedy),
+        ]
     }
 
-    /// The lines for a non-default priority, and for the schedule that started the task.
+    /// The lines for a non-default priority, the task's schedule, and who has changed the task.
     private var queueFields: [Field] {
         [
             ("Priority", task.priority.flatMap { $0 == 0 ? nil : "\($0)" }),
             ("Schedule", task.schedule),
         ]
+            + (task.changes ?? []).map {
+                (
+                    $0.option == "cancel" ? "Canceled" : "Changed",
+                    ($0.option == "cancel" ? "by \($0.by)" : "\($0.by) \($0.text)")
+                        + " at \(ClockZone.local.text($0.time))"
+                )
+            }
     }
 
     private var times: [Field] {
@@ -155,7 +168,7 @@ struct StatusPage {
         let rows: [(name: String, asked: String?, used: String?)] = [
             (
                 "Time",
-                spec?.timeoutSeconds.map {
+                (task.timeoutSeconds ?? spec?.timeoutSeconds).map {
                     DurationText.precise(.seconds($0))
                         + (task.array == nil ? "" : " for each member")
                 },

@@ -2,7 +2,7 @@ import ArgumentParser
 import Console
 import ControlAPI
 
-/// The flags that control when a task is stopped or restarted, and how long its record is kept.
+/// The flags that control when a task is stopped or restarted, how long it is kept, and who is told.
 struct LifetimeArguments: ParsableArguments {
     @Option(for: \.restart) var restart: String?
     @Option(for: \.maxAttempts) var maxAttempts: String?
@@ -11,6 +11,7 @@ struct LifetimeArguments: ParsableArguments {
     @Option(for: \.timeoutSeconds) var timeout: String?
     @Option(for: \.graceSeconds) var grace: String?
     @Option(for: \.retainSeconds) var retain: String?
+    @Option(for: \.notify) var notify: String?
 
     func read(into spec: inout SpecView) throws {
         try spec.set(\.restart, from: restart)
@@ -20,6 +21,7 @@ struct LifetimeArguments: ParsableArguments {
         try spec.set(\.timeoutSeconds, from: timeout)
         try spec.set(\.graceSeconds, from: grace)
         try spec.set(\.retainSeconds, from: retain)
+        try spec.set(\.notify, from: notify)
         Output.notice(Self.notice(forTimeout: timeout))
     }
 

@@ -15,6 +15,8 @@ struct PlacementArguments: ParsableArguments {
     @Option(for: \.priority, parsing: .unconditional) var priority: String?
     @Flag(for: \.preemptible) var preemptible: Bool
     @Option(for: \.notBefore) var notBefore: String?
+    @Flag(for: \.first) var first: Bool
+    @Flag(for: \.hold) var hold: Bool
 
     func read(into spec: inout SpecView) throws {
         try spec.set(\.cpus, from: cpus)
@@ -29,5 +31,7 @@ struct PlacementArguments: ParsableArguments {
         try spec.set(\.priority, from: priority)
         try spec.set(\.preemptible, from: preemptible)
         try spec.set(\.notBefore, from: try StartTime.resolve(notBefore))
+        try spec.set(\.first, from: first)
+        try spec.set(\.hold, from: hold)
     }
 }

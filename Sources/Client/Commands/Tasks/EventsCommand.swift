@@ -113,7 +113,7 @@ enum EventFormat: String, ExpressibleByArgument, CaseIterable {
 struct TaskEvent: Codable, Hashable {
     var time: String?
     /// The event's name: `submitted`, `claimed`, `started`, an attempt's outcome, `ended` (for the
-    /// whole task), or `stopped` (for an array that starts no more chunks).
+    /// whole task), `stopped` (for an array that starts no more chunks), `changed` or `cancel`.
     var event: String
     var attempt: Int?
     var node: String?
@@ -122,9 +122,11 @@ struct TaskEvent: Codable, Hashable {
     var reason: String?
     /// Who submitted the task; in a task's history, only the `submitted` event sets this.
     var submitter: String?
+    /// Who changed or canceled the task.
+    var by: String?
 
     enum CodingKeys: String, CodingKey {
-        case time, event, attempt, node, token, reason, submitter
+        case time, event, attempt, node, token, reason, submitter, by
         case exitCode = "exit_code"
     }
 
@@ -135,16 +137,37 @@ struct TaskEvent: Codable, Hashable {
         if let token { words.append("token=\(token)") }
         if let exitCode { words.append("exit=\(exitCode)") }
         if let submitter { words.append("submitter=\(submitter)") }
+        if let by { words.append("by=\(by)") }
         if let reason, !reason.isEmpty { words.append("(\(reason))") }
         return words.joined(separator: "  ")
     }
 
     /// The task's newest event; for an unfinished array, its current progress.
     static func latest(of task: TaskView) -> TaskEvent? {
-        guard let array = task.array, !task.isTerminal else { return history(of: task).last }
+        guard let array = task.array, !task.isTerminal else {
+            var event = history(of: task).last
+            let canceler = task.changes?.first { $0.option == "cancel" }?.by
+            if task.state == .canceled { event?.by = canceler }
+            return event
+        }
+        if let change = changes(of: task).last, let time = WallTime(api: change.time),
+            .now - time < .seconds(2)
+        {
+            return change
+        }
         return TaskEvent(
             time: Quantities.text(WallTime.now), event: task.state.name,
             reason: ArrayText.counts(array))
+    }
+
+    /// The latest change of each of a task's settings, and its cancel.
+    static func changes(of task: TaskView) -> [TaskEvent] {
+        (task.changes ?? []).map {
+            let isCancel = $0.option == "cancel"
+            return TaskEvent(
+                time: $0.time, event: isCancel ? "cancel" : "changed",
+                reason: isCancel ? nil : $0.text, by: $0.by)
+        }
     }
 
     /// The task's known events, attempt by attempt.
@@ -171,6 +194,10 @@ struct TaskEvent: Codable, Hashable {
             end.exitCode = attempt.exitCode
             end.reason = attempt.reason.isEmpty ? nil : attempt.reason
             events.append(end)
+        }
+        for change in changes(of: task) {
+            let later = events.dropFirst().firstIndex { $0.time ?? "" > change.time ?? "" }
+            events.insert(change, at: later ?? events.endIndex)
         }
         if task.isTerminal {
             var end = TaskEvent(time: task.ended, event: "ended")

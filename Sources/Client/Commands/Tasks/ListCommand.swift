@@ -113,10 +113,11 @@ struct ListCommand: AsyncParsableCommand {
         try take(Screen.cut("\(hidden)\(hint).", to: columns))
     }
 
-    /// The task's state, annotated if it is canceling, unconfirmed, paused or unreachable.
+    /// The task's state, annotated if it is canceling, unconfirmed, paused, held or unreachable.
     static func shownState(of task: TaskView) -> String {
         if task.unconfirmed { return "\(task.state) (unconfirmed)" }
         if task.pause != nil, !task.cancelRequested { return "\(task.state) (paused)" }
+        if task.held == true, !task.cancelRequested { return "\(task.state) (held)" }
         // For an array, `waitsFor` need not mean an outage: reaching --max-parallel sets it too.
         let isNodeAway = task.array == nil || task.has(.memberAway)
         if task.waitsFor != nil, isNodeAway, task.state != .queued, !task.isTerminal {

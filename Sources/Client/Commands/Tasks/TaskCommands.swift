@@ -140,16 +140,19 @@ struct CancelCommand: AsyncParsableCommand {
 
             Examples:
               client cancel --label batch=42
-              client cancel --mine
+              client cancel --mine --state queued
             """)
 
     @OptionGroup var common: CommonOptions
-    @OptionGroup var targets: TaskTargets
+    @OptionGroup var targets: OpenTargets
 
     func run() async throws {
         let connection = try common.connection
-        if targets.selector.isGiven, try await cancelSelected(connection) { return }
-        let tasks = try await targets.tasks(in: RunState.open, connection)
+        if targets.state == nil, targets.all.selector.isGiven, try await cancelSelected(connection)
+        {
+            return
+        }
+        let tasks = try await targets.tasks(connection)
         try await connection.askOfEach(tasks) { try await connection.cancel($0) }
         if tasks.count == 1 { try? await nameChildren(of: tasks[0], connection) }
     }
@@ -171,7 +174,7 @@ struct CancelCommand: AsyncParsableCommand {
     /// Asks the node to cancel all selected tasks in one request; returns `false` if the node is
     /// too old for that.
     private func cancelSelected(_ connection: Connection) async throws -> Bool {
-        let selector = targets.selector
+        let selector = targets.all.selector
         let request = CancelRequest(
             names: selector.name, labels: selector.label,
             submitter: try await selector.owner.name(on: connection))

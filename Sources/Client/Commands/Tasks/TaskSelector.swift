@@ -91,3 +91,38 @@ struct TaskTargets: ParsableArguments {
         try await selector.tasks(or: ids, in: states, connection)
     }
 }
+
+/// The unfinished tasks that `cancel` or `update` acts on.
+struct OpenTargets: ParsableArguments {
+    /// The states by which unfinished tasks are chosen; a claimed task counts as queued.
+    enum State: String, ExpressibleByArgument, CaseIterable {
+        case queued, running
+    }
+
+    @Option(help: "Of the chosen tasks, take only those in this state.") var state: State?
+    @OptionGroup var all: TaskTargets
+
+    /// The IDs as given, or those of the selected tasks.
+    func tasks(_ connection: Connection) async throws -> [String] {
+        guard let state else { return try await all.tasks(in: RunState.open, connection) }
+        var tasks: [TaskView] = []
+        _ = try await reporting {
+            for id in all.ids { tasks.append(try await connection.task(connection.onlyTask(id))) }
+            guard all.selector.isGiven else { return }
+            try await all.selector.forEachTask(in: RunState.open, connection) { tasks.append($0) }
+        }
+        for task in tasks where task.state == .running {
+            guard let waiting = task.array?.counts[.queued], waiting > 0 else { continue }
+            Output.notice(
+                "array \(CompactTaskTable.shortID(task.id)) counts as running, so its waiting members "
+                    + "(\(waiting)) are \(state == .running ? "included" : "left out; to include them, name it without --state")"
+            )
+        }
+        let states: [RunState] = state == .queued ? [.queued, .claimed] : [.running]
+        let chosen = tasks.filter { states.contains($0.state) }.map(\.id)
+        guard chosen.isEmpty else { return chosen }
+        throw all.selector.isGiven
+            ? all.selector.absence(in: [states[0]])
+            : ClientFailure("none of these tasks is \(state.rawValue)")
+    }
+}

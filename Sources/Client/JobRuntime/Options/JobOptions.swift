@@ -17,7 +17,7 @@ package enum JobOptions {
             all, .honouredForJobs,
             """
             begin,b= constraint,C= cpus-per-gpu= dependency,d= licenses,L= mem-per-gpu=
-            mincpus= nice? no-requeue partition,p= requeue signal=
+            hold,H mail-type= mincpus= nice? no-requeue partition,p= requeue signal=
             """
         ),
         ([.sbatch, .srun], .honoured, "error,e= export= input,i= open-mode= output,o= propagate?"),
@@ -35,14 +35,13 @@ package enum JobOptions {
             """
             account,A= acctg-freq= clusters,M= contiguous core-spec,S= cores-per-socket= cpu-bind= cpu_bind=
             cpu-freq= distribution,m= get-user-env? gpu-freq= gres-flags= hint= kill-on-invalid-dep=
-            mail-type= mail-user= mem-bind= network= no-kill,k? ntasks-per-core= ntasks-per-socket=
+            mail-user= mem-bind= network= no-kill,k? ntasks-per-core= ntasks-per-socket=
             oversubscribe,s prefer= profile= qos,q= reservation= sockets-per-node= spread-job
             switches= threads-per-core= time-min= tmp= use-min-nodes verbose,v wait-all-nodes= wckey=
             """
         ),
         ([.srun], .harmless, "resv-ports? slurmd-debug="),
         (all, .refused("a job runs as its submitter"), "uid= gid="),
-        (all, .refused("jobs cannot be held; use --begin or --dependency"), "hold,H"),
         (all, .refused("use --time, or scancel"), "deadline="),
         (all, .refused("use 'client run --image'"), "container= container-image="),
         (all, .refused("export the variables, or use --export"), "export-file="),

@@ -8,7 +8,7 @@ final class Supervisor {
     /// Why the job's processes were asked to end.
     private enum Ending { case byNode, cancel, timeout, requeue }
 
-    private enum Alarm: Hashable { case warning(request: Int32), limit, kill }
+    private enum Alarm: Hashable { case timer, kill }
 
     private let site: JobSite
     private let signals: Descriptor
@@ -23,8 +23,7 @@ final class Supervisor {
     private var messengers: Set<pid_t> = []
     private var requeueCount = 0
 
-    private let began = ContinuousClock.now
-    private let limit = Variables.own.number(.limit).map { Duration.seconds($0) }
+    private var timer = JobTimer(.own)
     private let requeuesMax = Variables.own.number(.requeues) ?? 0
     /// The most by which the node's timer for the job's time limit may run ahead of the
     /// supervisor's timer.
@@ -59,13 +58,8 @@ final class Supervisor {
     }
 
     private func start() {
-        (code, ending, alarms) = (nil, nil, [:])
-        let warning = (Variables.own[.warning] ?? "").split(separator: "@").compactMap { Int32($0) }
-        if warning.count == 2 {
-            alarms[.warning(request: warning[0])] = .now + .seconds(warning[1])
-        }
-        // Enforce the time limit here only if the job can requeue; otherwise the node does.
-        if let limit, requeuesMax > 0 { alarms[.limit] = .now + limit }
+        (code, ending, alarms) = (nil, nil, [.timer: .now])
+        timer.restart()
         guard work.mode != .allocation else { return }
         var variables = site.variables
         let restarts = (variables.number("SLURM_RESTART_COUNT") ?? 0) + requeueCount
@@ -89,8 +83,12 @@ final class Supervisor {
         for (alarm, time) in alarms where time <= .now {
             alarms[alarm] = nil
             switch alarm {
-            case .warning(let request): heed(request)
-            case .limit: stop(.timeout)
+            case .timer:
+                let (due, next) = timer.look()
+                alarms[.timer] = next
+                if case .warning(let request) = due { heed(request) }
+                // Enforce the time limit here only if the job can requeue; otherwise the node does.
+                if due == .limit, requeuesMax > 0 { stop(.timeout) }
             case .kill:
                 signalAll([SIGKILL])
                 // Disconnect the steps, to end any srun that is blocked writing its output.
@@ -142,7 +140,8 @@ final class Supervisor {
     private func stop(_ new: Ending) {
         guard ending == nil || ending == .requeue && new != .requeue else { return }
         ending = new
-        let isLate = requeuesMax == 0 && limit.map { began + $0 - Self.startLagMax <= .now } == true
+        let isLate =
+            requeuesMax == 0 && timer.limit.map { $0 - Self.startLagMax <= timer.age } == true
         let cause = new == .timeout || isLate ? "TIME LIMIT" : new == .requeue ? "JOB REQUEUE" : nil
         work.report(JobProgram.cancelLine(of: "JOB \(site.id)", on: site.host, cause: cause))
         steps.stop()

@@ -127,8 +127,16 @@ struct Job: Sendable {
         switch part {
         case .whole: nil
         case .member(let index, _): "\(index)"
-        case .members(let all): all.description + (task[.throttle].map { "%\($0)" } ?? "")
+        case .members(let all): all.description + (throttle.map { "%\($0)" } ?? "")
         }
+    }
+
+    /// How many array members may run at once, if the user has said so.
+    private var throttle: String? {
+        guard task.changes?.contains(where: { $0.option == "max_parallel" }) == true,
+            let count = task.maxParallel
+        else { return task[.throttle] }
+        return count < ArraySpec.usualParallelMax ? "\(count)" : nil
     }
 
     var name: String {
@@ -182,7 +190,10 @@ struct Job: Sendable {
         ended ?? started.flatMap { start in limitSeconds.map { start + .seconds($0) } }
     }
     var isOpen: Bool { state == .pending || state == .running }
-    var limitSeconds: Int? { task[.minutes].flatMap { UInt32($0) }.map { Int($0) * 60 } }
+    var limitSeconds: Int? {
+        (run?.timeoutSeconds ?? task.timeoutSeconds).map { Int($0.rounded(.up)) }
+            ?? task[.minutes].flatMap { UInt32($0) }.map { Int($0) * 60 }
+    }
     var elapsedSeconds: Int {
         guard let started, let end = isOpen ? .now : ended else { return 0 }
         return Int(max(0, end.milliseconds / 1_000 - started.milliseconds / 1_000))
@@ -204,6 +215,7 @@ struct Job: Sendable {
     /// The reason for the job's state, by Slurm's name.
     var why: String {
         switch state {
+        case .pending where task.held == true: "JobHeldUser"
         case .pending: task.waiting.flatMap { Self.waits[$0.kind] } ?? "Resources"
         case .failed: "NonZeroExitCode"
         case .timeout: "TimeLimit"

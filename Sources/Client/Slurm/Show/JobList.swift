@@ -105,10 +105,11 @@ struct JobList: Sendable {
         }
     }
 
-    /// Adds each waiting task's reason, which task lists omit.
-    func explaining(_ tasks: [TaskView]) async throws -> [TaskView] {
+    /// Adds each waiting task's reason, which task lists omit, and perhaps its latest start.
+    func explaining(_ tasks: [TaskView], findsStart: Bool = false) async throws -> [TaskView] {
         try await Connection.each(tasks) { task in
             let mayWait = task.state == .queued || task.array?.counts[.queued] ?? 0 > 0
+            if mayWait, findsStart { return try await connection.forecast(of: task.id) }
             return mayWait && task.waiting == nil
                 ? try await connection.task(ifKept: task.id) : task
         }

@@ -5,7 +5,7 @@ import Glibc
 import JobRuntime
 import Model
 
-/// `scontrol`: shows jobs, nodes, partitions and settings.
+/// `scontrol`: shows jobs, nodes, partitions and settings, and changes jobs.
 struct Scontrol: SlurmProgram {
     static let options =
         SlurmOption.list("all,a details,d oneliner,o")
@@ -15,11 +15,8 @@ struct Scontrol: SlurmProgram {
     private static let advice = [
         "requeue":
             "a job can requeue only itself; to run an ended job again, under a new ID, use 'client retry'",
-        "hold": "jobs cannot be held; use sbatch --begin or --dependency",
-        "release": "jobs cannot be held",
         "suspend": "use scancel --full --signal STOP",
         "resume": "use scancel --full --signal CONT",
-        "update": "a job cannot be changed; for nodes, use 'client nodes drain' and 'resume'",
     ]
 
     private let arguments: SlurmArguments
@@ -50,6 +47,8 @@ struct Scontrol: SlurmProgram {
             // Ignore SIGTERM: a requeue sends it to the job's processes before the reply arrives.
             signal(SIGTERM, SIG_IGN)
             try JobSite.current?.ask(.requeue)
+        case ("update", _), ("hold", _), ("uhold", _), ("release", _), ("top", _):
+            try await JobUpdate(verb, Array(arguments.operands.dropFirst())).run()
         case ("ping", _):
             let connection = try Connection(nil)
             _ = try await connection.access()
@@ -58,7 +57,8 @@ struct Scontrol: SlurmProgram {
             throw ClientFailure(
                 "'\(words.prefix(verb == "show" ? 2 : 1).joined(separator: " "))' is not supported: "
                     + (Self.advice[verb]
-                        ?? "use ping, or show job, node, partition, config, hostnames or hostlist"))
+                        ?? "use update, hold, release, top, ping, or show job, node, partition, config, hostnames or hostlist")
+            )
         }
     }
 
@@ -68,7 +68,8 @@ struct Scontrol: SlurmProgram {
         filter.ids = try JobID.list(id.map { [$0] } ?? [])
         filter.since = .now + .seconds(-Squeue.endedSeconds)
         let list = JobList(connection)
-        let jobs = try await list.jobs(of: list.explaining(list.tasks(filter)), filter)
+        let jobs = try await list.jobs(
+            of: list.explaining(list.tasks(filter), findsStart: true), filter)
         guard jobs.isEmpty else { return jobs.forEach { write(Self.record(of: $0)) } }
         guard id != nil else { return Output.line("No jobs in the system") }
         Output.error("slurm_load_jobs error: Invalid job id specified")

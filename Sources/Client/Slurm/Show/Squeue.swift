@@ -97,7 +97,8 @@ struct Squeue: SlurmProgram {
             throw ClientExit(1)
         }
         if format.fields.contains(where: { "RrS".contains($0.letter) }) {
-            tasks = try await list.explaining(tasks)
+            tasks = try await list.explaining(
+                tasks, findsStart: format.fields.contains { $0.letter == "S" })
         }
         var jobs = try await list.jobs(of: tasks, filter)
         if arguments.has("array") { jobs = jobs.flatMap(Self.eachMember) }

@@ -234,12 +234,20 @@ struct JobPlan {
         if arguments.last(of: "requeue", "no-requeue")?.name == "no-requeue" {
             spec.restart = "never"
         }
-        guard let text = arguments["nice"] else { return }
+        if arguments.has("hold") { spec.hold = true }
+        if arguments.has("mail-type") {
+            spec.notify = MailTypes.events(arguments.list("mail-type"))
+        }
+        spec.priority = try arguments["nice"].map(Self.priority)
+    }
+
+    /// The priority for a value of `--nice`.
+    static func priority(nice text: String) throws -> Int32 {
         guard let nice = Int32(text.isEmpty ? "100" : text) else {
             throw ClientFailure(slurmUsage: "Invalid --nice value '\(text)'; use a whole number")
         }
         let range = TaskSpec.priorities
-        spec.priority = -min(max(nice, -range.upperBound), -range.lowerBound)
+        return -min(max(nice, -range.upperBound), -range.lowerBound)
     }
 
     private mutating func readArray(_ arguments: SlurmArguments) throws {

@@ -27,6 +27,7 @@ struct Salloc: SlurmProgram {
         let name = arguments.operands.first.flatMap { LocalPath($0).names.last } ?? "interactive"
         let job = try await JobSubmission(arguments, .allocation, name: name, for: .salloc)
         var submission = try await job.request.prepare(on: job.connection).submission
+        submission.isAttached = !arguments.has("no-shell")
         let signals = try Descriptor.catching([SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGCHLD])
         let reply = try await submission.submit()
         if let notice = reply.notice { Output.error("salloc: warning: \(notice)") }

@@ -41,6 +41,7 @@ struct Sbatch: SlurmProgram {
                     + "partition \(job.plan.partition)")
         }
         var submission = try await job.request.prepare(on: job.connection).submission
+        submission.isAttached = arguments.has("wait")
         let reply = try await submission.submit()
         if let notice = reply.notice { Output.error("sbatch: warning: \(notice)") }
         let id = reply.task.id

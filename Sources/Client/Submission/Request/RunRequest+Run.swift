@@ -29,6 +29,7 @@ extension RunRequest {
         }
         // Prepare before catching signals, so that Ctrl-C aborts the pull or the upload.
         var (id, submission) = try await request.prepare(on: connection, linksFolder: true)
+        submission.isAttached = !isDetached
         let isToldOfInput = showUnreadInput()
         // Check for unread input again at the end: the pipe's writer may be slow to start.
         defer { if !isToldOfInput { _ = showUnreadInput() } }

@@ -11,6 +11,8 @@ import OperatingSystem
 /// If the only file is the command's program and its upload fails, the task is submitted without
 /// files, since the container may have that program.
 package struct FileSubmission {
+    /// Whether the client stays with the task until it ends.
+    package var isAttached = false
     private let api: BlobAPI
     private let plan: UploadPlan
     private let files: FileOptions
@@ -165,7 +167,7 @@ package struct FileSubmission {
     /// Submits the task.
     package mutating func submit() async throws -> SubmitReply {
         do {
-            return try await api.connection.submit(request)
+            return try await api.connection.submit(request, isAttached: isAttached)
         } catch let failure as ClientFailure where failure.refusal != nil && hasLeftUploads {
             try await upload(caches: UploadCacheFolder())
             return try await submit()

@@ -1,0 +1,68 @@
+import Foundation
+import TestSupport
+import Testing
+
+/// Tasks are corrected through a node that runs none of them.
+@Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
+struct UpdateTests {
+    @Test func `tasks are held, reordered, and given more or less time`() async throws {
+        try await TestCluster.run(of: 2, ownOptions: [0: ["--no-tasks"], 1: ["--cpus", "2"]]) {
+            cluster in
+            let shell = UserShell(
+                folder: cluster.folder.appendingPathComponent("user"), node: cluster.nodes[0],
+                variables: ["SHARED": cluster.shared.path])
+            try await shell.run(Self.queue)
+            try await shell.run(Self.moreTime)
+            await cluster.nodes[1].stop()
+            try await cluster.nodes[1].start(["start"])
+            try await shell.run(Self.afterRestart)
+        }
+    }
+
+    private static let queue = #"""
+        note() { client run -d --cpus 2 -v "$SHARED:/s" "$@" sh -c 'echo $MAGPIE_TASK_NAME${MAGPIE_ARRAY_INDEX-} >>/s/order'; }
+        await logged $(client run -d --name busy --cpus 2 --timeout 1h sh -c 'echo up; exec sleep 3000') up
+        note --name sweep --array 1-3 --timeout 1h; note --name held; note --name test --timeout 1h
+        client update held --hold | grep 'it is held'
+        client why held | grep 'client update .*--release'
+        client update test --first | grep 'goes ahead'
+        client why test | grep 'Latest start'
+        client update sweep --max-parallel 1 | grep 'at most 1 member'
+        exits 1 client update busy --hold; said 'has started'
+        exits 1 client update busy --max-parallel 2; said 'no array'
+        exits 1 client update busy --memory 1G; said 'client cancel .* && client retry --with-dependents --memory 1G'
+        client cancel --name busy --state running
+        client wait sweep
+        [ "$(head -n 1 "$SHARED/order")" = test ]; [ "$(wc -l <"$SHARED/order")" = 4 ]
+        client update --mine --state queued --release
+        client wait held
+        client status busy | grep 'Canceled: *by root'
+        client events held | grep 'by=root' | grep released
+        exits 1 client update held --priority -1; said 'has ended'
+        """#
+
+    /// The programs outlast their limits of 20 s. Each is updated at once, so as to be in time.
+    private static let moreTime = #"""
+        program='echo up; sleep 22; echo past; exec sleep 3000'
+        await logged $(client run -d --name plain --timeout 20s sh -c "$program") up
+        client update plain --timeout +1h | grep 'time limit is 1h'
+        await logged $(client run -d --name chunk --array 1-2 --chunk 2 --timeout 20s sh -c "$program")_1 up
+        client update chunk --timeout 1h | grep "each member's time limit is 1h"
+        job=$(client slurm sbatch --parsable -J job -t 60 --requeue --signal B:USR1@60 --cpus-per-task 1 --mem 64M \
+            --wrap 'trap "exit 7" USR1; touch up; while :; do sleep 0.2; done')
+        await client exec job test -e up
+        client slurm scontrol update job "$job" TimeLimit+=30
+        [ "$(client slurm squeue -hj "$job" -o %l)" = 1:30:00 ]
+        """#
+
+    private static let afterRestart = #"""
+        await logged plain past; await logged chunk_1 past
+        exits 1 client update plain --timeout 5s; said 'write \+5s'
+        client status plain -o json | grep '"timeout_seconds" *: 3620'
+        await client update chunk --timeout 1s
+        exits 124 client wait chunk_1
+        client slurm scontrol update job "$(client slurm squeue -hn job -o %i)" TimeLimit=2
+        exits 7 client wait job
+        client cancel plain
+        """#
+}
