@@ -58,6 +58,8 @@ nav:
       - Docs/Guides/Python.md
       - Docs/Guides/Arrays.md
       - Docs/Guides/Runs.md
+      - Docs/Guides/Updates.md
+      - Docs/Guides/Messages.md
       - Docs/Guides/Data.md
       - Docs/Guides/Interactive.md
       - Docs/Guides/Network.md
@@ -95,6 +97,7 @@ nav:
       - Docs/Reference/Environments.md
       - Docs/Reference/Files.md
       - Docs/Reference/LongJobs.md
+      - Docs/Reference/Messages.md
       - Docs/Reference/Monitoring.md
       - Docs/Reference/MPI.md
       - Docs/Reference/Operations.md
@@ -107,6 +110,7 @@ nav:
       - Docs/Reference/Schedules.md
       - Docs/Reference/Slurm.md
       - Docs/Reference/Tasks.md
+      - Docs/Reference/Updates.md
       - Docs/Reference/Upgrading.md
       - Docs/Reference/Users.md
   - Study:
