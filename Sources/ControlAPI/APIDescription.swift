@@ -7,6 +7,7 @@ package enum APIDescription {
         #""TASK_OPTIONS": {}"#: TaskOption.all.map(\.schemaProperty),
         #""REQUEST_OPTIONS": {}"#: TaskOption.all.map(\.requestProperty),
         #""RETRY_OPTIONS": {}"#: RetryChanges.options.map(\.requestProperty),
+        #""RETRY_FILES": {}"#: RetryFiles.options.map(\.requestProperty),
     ]
 
     /// The document's bytes: JSON in UTF-8, OpenAPI 3.1.

@@ -75,6 +75,11 @@ struct SlurmJobTests {
                 == "\(job)_1|COMPLETED|0:0\n\(job)_2|FAILED|1:0\n\(job)_3|FAILED|2:0")
         let raw = try await output("sacct -nXPj \(job)_2 -o JobIDRaw")
         #expect(try await output("cat slurm-\(job)_2.out") == "0: 2 \(user) hello \(home) \(raw)")
+        #expect(try await output("client logs \(job)_2") == "0: 2 \(user) hello \(home) \(raw)")
+        let mended = try await output(
+            "cp job.sh old.sh; sed -i '$s/.*/echo mended/' job.sh; id=$(client retry --current \(job)); "
+                + "mv old.sh job.sh; client logs -f $id | grep -c mended")
+        #expect(mended == "2")
         #expect(try await output("sinfo -ho '%P %D %N'") == "all* 2 node[1-2]")
         #expect(try await output("sinfo -aho '%P %G %l %p'") == "all* (null) infinite 1")
         #expect(try await run("echo in | srun sh -c 'grep -q in && exit 7'").code == 7)

@@ -31,7 +31,14 @@ struct ListOptions: ParsableArguments {
         _ items: [Item], name: (Item) -> String?, table: ([Item]) -> [String]
     ) throws {
         guard output != .json else { return try Output.json(items) }
-        Output.lines(output == .name ? items.compactMap(name) : table(items))
+        Output.lines(output == .name ? items.compactMap(name) : table(items).map { shown($0) })
+    }
+
+    /// The text with short IDs, if it is part of the usual table and a terminal shows that.
+    ///
+    /// In a column before the last, shorten the cell, so that the table stays aligned.
+    func shown(_ text: String, except own: [String] = []) -> String {
+        output == .table ? ShortID.shown(text, except: own) : text
     }
 }
 

@@ -24,7 +24,7 @@ package enum GPUText {
                 ])
             }
             for gpu in node.gpus ?? [] {
-                let task = gpu.task.map { "task \(shortensIDs ? String($0.dropFirst(28)) : $0)" }
+                let task = gpu.task.map { "task \(shortensIDs ? ShortID.of($0) : $0)" }
                 let users = [task, gpu.outside.map { "\(gpu.busy ? "busy" : "outside"): \($0)" }]
                     .compactMap { $0 }
                 let memory = [gpu.used, gpu.memory].map { $0.map(UsageText.short) ?? "-" }.joined(

@@ -76,8 +76,15 @@ package enum Output {
         }
     }
 
-    /// Writes one line to standard error, with its control characters escaped.
+    /// Writes one line to standard error, with its control characters escaped; a terminal gets
+    /// short IDs.
     package static func error(_ text: String) {
+        let typed = TypedCommand.current.map { $0.invocation + $0.command }
+        quote(ShortID.shown(text, on: 2, except: typed ?? []))
+    }
+
+    /// Writes a line of another program to standard error, with its control characters escaped.
+    package static func quote(_ text: String) {
         var settings = termios()
         // A raw terminal needs explicit carriage returns, and the cursor may be anywhere.
         let isRaw = tcgetattr(2, &settings) == 0 && settings.c_oflag & tcflag_t(OPOST) == 0

@@ -68,12 +68,7 @@ struct JobID: Hashable, Sendable {
     ///
     /// - Throws: `ServerError` that names the tasks, if there are several.
     func task(_ connection: Connection) async throws -> TaskView? {
-        guard suffix.count == JobNumber.digitCount else { return nil }
-        // Verify the job number, since the node may have matched the digits as a task ID's prefix
-        // instead of its suffix.
-        return try await connection.task(ifKept: suffix).flatMap {
-            JobNumber.of($0.id) == number ? $0 : nil
-        }
+        try await connection.task(ofJob: number)
     }
 
     private var suffix: String {

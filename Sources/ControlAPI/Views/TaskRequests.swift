@@ -10,6 +10,10 @@ package struct RetryRequest: Codable, Hashable, Sendable {
     package var from: String?
     /// The options that differ from the original's.
     package var changes: RetryChanges?
+    /// The files that take the place of the original's.
+    package var current: RetryFiles?
+    /// The tasks to wait for in place of the original's parents, by those parents' IDs.
+    package var parents: [String: String]?
 
     package init(id: String? = nil, ack: String? = nil, fresh: Bool? = nil, from: String? = nil) {
         self.fresh = fresh
@@ -56,8 +60,12 @@ package struct CancelFrame: Codable, Hashable, Sendable {
 }
 
 extension RetryRequest: KnownFields {
-    package static var fieldNames: Set<String> { ["id", "ack", "fresh", "from", "changes"] }
-    package static var parts: [String: any KnownFields.Type] { ["changes": RetryChanges.self] }
+    package static var fieldNames: Set<String> {
+        ["id", "ack", "fresh", "from", "changes", "current", "parents"]
+    }
+    package static var parts: [String: any KnownFields.Type] {
+        ["changes": RetryChanges.self, "current": RetryFiles.self]
+    }
 }
 
 extension CancelRequest: KnownFields {

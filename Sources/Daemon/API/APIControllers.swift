@@ -8,6 +8,7 @@ struct APIControllers: Sendable {
     let tasks: TaskController
     let results: ResultController
     let submissions: SubmissionController
+    let dependents: DependentController
     let exec: ExecController
     let forwards: ForwardController
     let logs: LogController
@@ -39,6 +40,7 @@ struct APIControllers: Sendable {
         tasks = TaskController(driver, finder, trees, scanner, replies)
         results = ResultController(driver, finder)
         submissions = SubmissionController(driver, finder, rules, trees)
+        dependents = DependentController(driver, finder, scanner)
         exec = ExecController(driver, finder)
         forwards = ForwardController(driver, finder)
         logs = LogController(driver, finder)

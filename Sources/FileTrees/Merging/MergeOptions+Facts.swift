@@ -7,7 +7,7 @@ extension MergeOptions {
         let original = entry?.isTakenBack == true ? entry?.before : nil
         let isUnchanged =
             lineage.isOld(local) && stamp ?? local == local
-            || lineage.submittedNanoseconds != nil && origins.wasSent(local)
+            || lineage.submittedNanoseconds != nil && (earlierUpload ?? origins).wasSent(local)
             || original.map(lineage.isOld) == true
             || origins.wasDownloaded(local, by: FileOrigins.uploadAuthor)
                 && (!protectsAll || origins.wasDownloaded(local, from: [lineage.task]))

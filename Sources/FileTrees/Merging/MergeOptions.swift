@@ -11,6 +11,8 @@ package struct MergeOptions {
     /// Tells which local files were uploaded or downloaded; any other file is backed up before it
     /// is replaced.
     package var origins = FileOrigins()
+    /// What was sent to the tree's author, if a retry with an upload of its own has taken the tree over.
+    package var earlierUpload: FileOrigins?
     /// Records each change, and keeps what it replaces.
     package var journal = ChangeJournal()
     /// The folder that gets `.magpie/replaced`, and the destination's path below it; by default the

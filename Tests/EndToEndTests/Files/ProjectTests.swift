@@ -283,7 +283,8 @@ struct ProjectTests {
             exits 1 client run --grid n=1-3 --keep-order sh job.sh
             echo 'echo fixed $n' >job.sh; cd "$OWN"
             exits 0 client retry @last; said 'changes to .src/job.sh.;'
-            [ "$(pasted 'run: ' | grep fixed | sort | xargs)" = 'fixed 2 fixed 3' ]
+            again=$(pasted 'run: '); client wait $again
+            [ "$(client logs $again | xargs)" = 'fixed 2 fixed 3' ]
             cd work; echo x >list
             client run --upload project/data:set --each-line list cat set/a.csv
             [ "$(sh -c "$(client status @last | grep '^client run')")" = 1 ]

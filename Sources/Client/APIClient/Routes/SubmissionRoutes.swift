@@ -34,7 +34,16 @@ extension Connection {
             throw ClientFailure(upgradeAdvice(for: "retry tasks"))
         } catch let failure as ClientFailure where failure.refusal?.lacksField("changes") == true {
             throw ClientFailure(upgradeAdvice(for: "retry a task with other options"))
+        } catch let failure as ClientFailure where failure.refusal?.lacksField("current") == true {
+            throw ClientFailure(upgradeAdvice(for: "retry a task with its current files"))
+        } catch let failure as ClientFailure where failure.refusal?.lacksField("parents") == true {
+            throw ClientFailure(upgradeAdvice(for: "let a retry wait for its parent's retry"))
         }
+    }
+
+    /// The tasks that depend on a task, directly or through others, each after its parents.
+    package func dependents(of id: String) async throws -> [TaskView] {
+        try await call(.GET, "\(APIPaths.task(id))/dependents", to: "retry a task's dependents")
     }
 
     /// Adds a schedule.

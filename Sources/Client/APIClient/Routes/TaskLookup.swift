@@ -3,12 +3,12 @@ package import ControlAPI
 import Model
 
 extension Connection {
-    /// Finds a task by ID, partial ID or name.
+    /// Finds a task by ID, partial ID, name or job number.
     ///
-    /// `word` is tried as a long partial ID, then as a name, then as a short partial ID. If several
-    /// tasks have the name, the newest is used, with a notice; for a caller with the role `user`,
-    /// its own tasks take precedence. With `orScript`, an unfinished task's script name matches
-    /// too.
+    /// `word` is tried as a long partial ID, then as a name, then as a short partial ID, and last
+    /// as a Slurm job's number. If several tasks have the name, the newest is used, with a notice;
+    /// for a caller with the role `user`, its own tasks take precedence. With `orScript`, an
+    /// unfinished task's script name matches too.
     package func findTask(_ word: String, orScript: Bool = false) async throws -> TaskView {
         let idOrName = try Self.expanded(word)
         var failure = Connection.noTask(idOrName)
@@ -22,6 +22,7 @@ extension Connection {
         }
         guard let named = try await newestTask(named: idOrName) else {
             if let member = try await memberID(named: idOrName) { return try await task(member) }
+            if let job = try await id(ofJob: idOrName) { return try await task(job) }
             if Self.isID(idOrName), !Self.isLongID(idOrName) { return try await task(idOrName) }
             guard let (id, script) = await task(running: idOrName) else { throw failure }
             guard orScript else {
@@ -46,6 +47,7 @@ extension Connection {
         guard TaskID(idOrName) == nil else { return idOrName }
         guard let named = try await newestTask(named: idOrName) else {
             if let member = try await memberID(named: idOrName) { return member }
+            if let job = try await id(ofJob: idOrName) { return job }
             guard Self.isID(idOrName) else { throw Connection.noTask(idOrName) }
             return idOrName
         }
@@ -92,8 +94,28 @@ extension Connection {
     package func namesTask(_ word: String) async throws -> Bool {
         if word == "@last" || word.hasPrefix("@last_") { return true }
         if Self.isLongID(word), (try? await task(word)) != nil { return true }
+        if try await id(ofJob: word) != nil { return true }
         guard TaskFilter.isName(word) else { return false }
         return try await newestTask(named: word) != nil
+    }
+
+    /// The task whose ID ends with a Slurm job's number, if there is one.
+    ///
+    /// - Throws: `ServerError` that names the tasks, if there are several.
+    package func task(ofJob number: Int) async throws -> TaskView? {
+        guard let suffix = ShortID.suffix(ofJob: number) else { return nil }
+        // The node may have matched the digits as an ID's prefix.
+        return try await task(ifKept: suffix).flatMap { $0.id.hasSuffix(suffix) ? $0 : nil }
+    }
+
+    /// Resolves a job's number, or `NUMBER_INDEX`, unless the digits also begin or end an ID.
+    private func id(ofJob word: String) async throws -> String? {
+        let member = MemberID(word)
+        let digits = member?.array ?? word
+        guard let number = Int(digits), "\(number)" == digits,
+            let job = try await task(ofJob: number), try await task(ifKept: digits) == nil
+        else { return nil }
+        return member.map { MemberID(array: job.id, index: $0.index).description } ?? job.id
     }
 
     /// Resolves a word like `NAME_17` to an array member's ID.

@@ -160,7 +160,7 @@ final class SSHProcess: Sendable {
                 unshown = (unshown + part).suffix(Self.tailSizeBytesMax)
             } else if SSHPrompts.hasTerminal, waited > Self.quietTime {
                 let text = String(decoding: unshown, as: UTF8.self)
-                for line in text.split(whereSeparator: \.isNewline) { Output.error(String(line)) }
+                for line in text.split(whereSeparator: \.isNewline) { Output.quote(String(line)) }
                 unshown = []
             }
         }

@@ -28,7 +28,7 @@ package enum OutputTail {
         do {
             let last = try await lines(of: task, rank: rank, connection).suffix(shownCount)
             if !last.isEmpty { Output.notice("the last lines of '\(command)':") }
-            for line in last { Output.error("  " + cut(line.replacing("\t", with: "    "))) }
+            for line in last { Output.quote("  " + cut(line.replacing("\t", with: "    "))) }
         } catch {
             // Say nothing about a log that is gone, or is another user's.
             guard error.isPassing || !(error is ServerError) else { return }

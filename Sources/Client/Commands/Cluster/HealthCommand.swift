@@ -34,7 +34,7 @@ struct HealthCommand: AsyncParsableCommand {
         }
         switch output {
         case .json: try Output.json(health)
-        case .text: Output.lines(HealthCommand.lines(of: health))
+        case .text: Output.lines(HealthCommand.lines(of: health).map { ShortID.shown($0) })
         }
         guard health.healthy else { throw ClientExit(1) }
     }

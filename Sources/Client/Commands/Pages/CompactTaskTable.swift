@@ -18,15 +18,6 @@ enum CompactTaskTable {
     /// The length at which a command is truncated, since no terminal is wider.
     private static let commandLengthMax = 512
 
-    /// Shortens an ID to the 12 random hex digits after its last hyphen, since an ID starts with a
-    /// timestamp.
-    ///
-    /// Twelve digits without a hyphen can't be mistaken for an ID's prefix.
-    static func shortID(_ id: String) -> String {
-        guard let member = MemberID(id) else { return String(id.suffix(12)) }
-        return MemberID(array: shortID(member.array), index: member.index).description
-    }
-
     /// A task's table row; its ID is not yet shortened.
     static func row(of task: TaskView, now: WallTime) -> [String] {
         var state = ListCommand.shownState(of: task)
@@ -44,10 +35,10 @@ enum CompactTaskTable {
 
     static func lines(of rows: [[String]], width: Int) -> [String] {
         // Short IDs may collide, since clients can choose non-random IDs.
-        let uses = Dictionary(rows.map { (shortID($0[0]), 1) }, uniquingKeysWith: +)
+        let uses = Dictionary(rows.map { (ShortID.of($0[0]), 1) }, uniquingKeysWith: +)
         var table = Table(header: header)
         table.rows += rows.map { row in
-            let id = uses[shortID(row[0])] == 1 ? shortID(row[0]) : row[0]
+            let id = uses[ShortID.of(row[0])] == 1 ? ShortID.of(row[0]) : row[0]
             return [id] + row.dropFirst().map(TerminalText.escaped)
         }
         var widths = header.indices.map { column in

@@ -168,7 +168,7 @@ struct Comparison {
         }
         var task = Column(key: "task", title: "TASK") { $0.id }
         task.shown = { row in
-            CompactTaskTable.shortID(MemberID(row.id)?.array ?? row.id)
+            ShortID.of(MemberID(row.id)?.array ?? row.id)
                 + (row.view.index.map { "_\($0)" } ?? "")
         }
         let others = [

@@ -69,7 +69,7 @@ enum ResultText {
             }
             let command = task.command.joined(separator: " ").replacing("\n", with: " ")
             return [
-                hasShortIDs ? CompactTaskTable.shortID(task.id) : task.id, task.state.name,
+                hasShortIDs ? ShortID.of(task.id) : task.id, task.state.name,
                 size ?? "-",
                 until ?? "-", task.name ?? "-", task.submitter ?? "-", String(command.prefix(48)),
             ]

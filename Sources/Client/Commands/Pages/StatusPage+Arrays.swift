@@ -1,5 +1,6 @@
-import Model
+import Console
 import ControlAPI
+import Model
 import Submission
 
 extension StatusPage {
@@ -54,7 +55,7 @@ extension StatusPage {
     }
 
     private func retryText(_ arrays: [String], omitting count: Int?) -> String {
-        arrays.map(CompactTaskTable.shortID).joined(separator: ", ")
+        arrays.map(ShortID.of).joined(separator: ", ")
             + "; its files include those of the members that were complete there"
             + (count.map { ", and it leaves out \($0) of the others" } ?? "")
     }

@@ -57,7 +57,7 @@ extension StatusPage {
         if owner != task.id {
             resume =
                 (task.isTerminal ? "" : command("cancel", shortID) + " && ")
-                + command("retry", "--from", name, CompactTaskTable.shortID(owner))
+                + command("retry", "--from", name, ShortID.of(owner))
         }
         return [
             ("Notice", "\(failure); if that does not load, go back to the one before"),

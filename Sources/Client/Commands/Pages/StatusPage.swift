@@ -3,6 +3,7 @@ import Console
 import ControlAPI
 import Foundation
 import Model
+import Slurm
 import Submission
 import Workspace
 
@@ -67,7 +68,7 @@ struct StatusPage {
         if let code = task.exitCode { state += ", exit code \(code)" }
         if task.outOfMemory { state += ", out of memory" }
         return [
-            ("Task", task.id), ("Name", task.name),
+            ("Task", task.id), ("Job", task.jobID), ("Name", task.name),
             ("Labels", task.labels?.joined(separator: ", ")), ("State", state),
             ("Reason", task.reasonParts.cause), ("Note", task.reasonParts.remark),
             ("Paused", task.pause?.text), ("Outages", outageText),
@@ -329,7 +330,7 @@ struct StatusPage {
         return "\(subject): \(cause)"
     }
 
-    var shortID: String { CompactTaskTable.shortID(task.id) }
+    var shortID: String { ShortID.of(task.id) }
 
     /// Formats a suggested `client` command line, repeating the user's `--node` option.
     func command(_ name: String, _ arguments: String...) -> String { command(name, arguments) }

@@ -134,7 +134,7 @@ struct ScheduleAddCommand: SubmittingCommand {
         if reply.schedule.spec?.files != nil {
             Output.notice("output files are \(ResultText.scheduleBound)")
         }
-        Output.line(reply.schedule.id)
+        Output.line(ShortID.shown(reply.schedule.id))
     }
 
     /// Rejects an unknown option, which the parser treats as the command.

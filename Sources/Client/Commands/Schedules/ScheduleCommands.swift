@@ -65,7 +65,9 @@ struct ScheduleStatusCommand: AsyncParsableCommand {
         switch list.output {
         case .json: try Output.json(schedule)
         case .name: Output.line(schedule.name)
-        case .table, .wide: Output.lines(ScheduleText.page(schedule, now: .now))
+        case .table, .wide:
+            let page = ScheduleText.page(schedule, now: .now)
+            Output.lines(page.map { list.shown($0, except: schedule.command) })
         }
     }
 }
@@ -147,7 +149,7 @@ struct ScheduleRunNowCommand: AsyncParsableCommand {
         let schedule = try await target.connection.schedule(target.schedule)
         let reply = try await target.connection.runNow(schedule, ack: ack)
         Output.notice(reply.notice)
-        Output.line(reply.task.id)
+        Output.line(ShortID.shown(reply.task.id))
     }
 }
 

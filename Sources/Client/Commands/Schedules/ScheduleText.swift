@@ -43,7 +43,7 @@ enum ScheduleText {
             let notes = [run.manual ? "run-now" : "", task.waitsFor ?? task.reason]
                 .filter { !$0.isEmpty }
             table.rows.append([
-                hasShortIDs ? CompactTaskTable.shortID(task.id) : task.id,
+                hasShortIDs ? ShortID.of(task.id) : task.id,
                 ClockZone.local.text(run.due ?? "-"), result(of: run),
                 task.runTime(at: now).map(DurationText.precise) ?? "-", task.node ?? "-",
                 notes.isEmpty ? "-" : notes.joined(separator: "; "),

@@ -62,6 +62,6 @@ struct DiscardCommand: AsyncParsableCommand {
         {
             Output.notice("task \(task.id) had no unfetched results; see: client list --unfetched")
         }
-        return task.id
+        return ShortID.shown(task.id)
     }
 }

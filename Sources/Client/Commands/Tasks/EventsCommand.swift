@@ -52,7 +52,7 @@ struct EventsCommand: AsyncParsableCommand {
 
     private func show(_ event: TaskEvent) throws {
         switch output {
-        case .table: try Output.line(event.line, isFollowed: follow)
+        case .table: try Output.line(ShortID.shown(event.line), isFollowed: follow)
         case .json: try Output.line(JSONText(of: event, isPretty: false), isFollowed: follow)
         }
     }
@@ -75,7 +75,8 @@ struct EventsCommand: AsyncParsableCommand {
                     var event = TaskEvent.latest(of: task)
                     event?.submitter = task.submitter
                     try Output.line(
-                        "\(task.id)  \(event?.line ?? task.state.name)", isFollowed: true)
+                        ShortID.shown("\(task.id)  \(event?.line ?? task.state.name)"),
+                        isFollowed: true)
                 } else if let node = try? JSONDecoder().decode(NodeView.self, from: data) {
                     try Output.line("node \(node.name) is \(node.state)", isFollowed: true)
                 }

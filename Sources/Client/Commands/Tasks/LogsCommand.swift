@@ -3,6 +3,7 @@ import ArgumentParser
 import Console
 import ControlAPI
 import Model
+import Slurm
 import Submission
 
 /// `client logs`: a task's output.
@@ -12,7 +13,8 @@ struct LogsCommand: AsyncParsableCommand {
         discussion: """
             Works through any node, wherever the task ran. For an array, prints the output of the \
             chunks that have ended, in order of index; --tail then counts for each member. For a task \
-            with --nodes, prints one rank after the other, or with --follow their lines as they come.
+            with --nodes, prints one rank after the other, or with --follow their lines as they come. \
+            For a batch job, prints the files of its --output and --error.
 
             Examples:
               client logs -f 3f9a
@@ -59,14 +61,18 @@ struct LogsCommand: AsyncParsableCommand {
         let task = try await connection.findTask(id)
         try task.check(rank: rank.number)
         connection = connection.following([task])
-        if task.array != nil {
-            if follow { await noteRunningMembers(of: task, connection) }
-            try await printArray(task.id, selection, connection)
-            if !follow { await noteRunningMembers(of: task, connection) }
-            return
-        }
-        guard !tag || task.ranks != nil else {
+        guard !tag || task.array != nil || task.ranks != nil else {
             throw ClientFailure("--tag needs an array or ranks, and \(id) has neither")
+        }
+        // A batch job's log has only what its supervisor could not write to the output file.
+        var job = JobOutput(of: task, selection, connection)
+        job?.isTagged = tag
+        try await job?.print(follows: follow)
+        if task.array != nil {
+            if follow, job == nil { await noteRunningMembers(of: task, connection) }
+            try await printArray(task.id, selection, connection)
+            if !follow, job == nil { await noteRunningMembers(of: task, connection) }
+            return
         }
         let lines = LogLines(hasTimes: timestamps, isTagged: tag, urgentRank: rank.number)
         let ending = try await Attachment(to: task.id, selection, lines, connection).print(
@@ -85,7 +91,7 @@ struct LogsCommand: AsyncParsableCommand {
         }
         let running = try? await connection.runningChunks(limit: 10_000).firstMembers(of: [array.id]
         )
-        let word = id == array.name ? id : CompactTaskTable.shortID(array.id)
+        let word = id == array.name ? id : ShortID.of(array.id)
         Output.notice(
             "the output of a running member comes here when it has ended; to see it now, run: client logs -f "
                 + "\(word)_\(running?.first.map { "\($0.index)" } ?? "INDEX"); for each one's last line: client "

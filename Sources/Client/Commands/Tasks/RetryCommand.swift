@@ -1,4 +1,5 @@
 import FileTrees
+import Slurm
 import Submission
 import APIClient
 import ArgumentParser
@@ -14,9 +15,16 @@ struct RetryCommand: AsyncParsableCommand {
         discussion: """
             Submits a new task with the same command, options and input files, and prints its ID. \
             For an array, only the members that failed, were lost or were canceled run again, \
-            under their old indices. The task must have ended. A start time (--at) is kept only \
-            if the task never started. The options for resources, time and placement replace the \
-            task's own.
+            under their old indices. The task must have ended; if it was just canceled, the \
+            client waits for that. A start time (--at) is kept only if the task never started. \
+            The options for resources, time and placement replace the task's own.
+
+            --current sends the task's folder, environment and home paths as they are now, and a \
+            job's batch script. Variables, options and grid values stay. 'compare' and 'cp' show \
+            the retry of an array as one sweep with the members that were complete.
+
+            --with-dependents also submits the tasks that were canceled because this one ended, \
+            and prints one ID per line. They wait for the new tasks, and keep their own options.
 
             A task with --checkpoint resumes from its newest checkpoint, and so does each member \
             of an array. --from chooses the checkpoint before it, or a folder that was set aside. \
@@ -26,11 +34,17 @@ struct RetryCommand: AsyncParsableCommand {
             Examples:
               client wait "$(client retry 3f9a)"
               client retry --memory 8G lr
+              client retry --current lr
+              client cancel prepare && client retry --with-dependents --memory 8G prepare
               client retry --from 5c01d2e7 3f9a && client cancel 3f9a
             """)
 
     @OptionGroup var common: CommonOptions
     @Option(help: .ack) var ack: String?
+    @Flag(help: "Send the task's files as they are now.")
+    var current = false
+    @Flag(help: "Also retry the owner's tasks that ended because this one did.")
+    var withDependents = false
     @Flag(help: "Start over, without the checkpoints.")
     var fresh = false
     @Option(
@@ -52,36 +66,39 @@ struct RetryCommand: AsyncParsableCommand {
         let task = try await connection.findTask(id)
         // Check `--from`, unless the spec is hidden from us: the node then refuses the retry.
         if let from, task.spec != nil { _ = try task.checkpoint(named: from, connection) }
-        // Send `fresh` only for a task with checkpoints: older nodes lack the field.
-        let dropsCheckpoints = fresh && task.spec?.checkpoint != nil
-        var request = RetryRequest(
-            id: TaskID.new(), ack: ack, fresh: dropsCheckpoints ? true : nil, from: from)
-        request.changes = changes
-        let reply = try await connection.retry(task.id, request)
-        RetryRecords().add(reply.task.id, of: task)
-        Output.notice(reply.notice)
-        Output.line(reply.task.id)
-        await nameEdits(since: task, retry: reply.task.id, connection)
+        var retry = RetryRun(connection)
+        (retry.ack, retry.from, retry.changes) = (ack, from, changes)
+        (retry.isFresh, retry.takesDependents) = (fresh, withDependents)
+        if current { retry.current = { try await RecordedOptions.files(of: $0, connection) } }
+        let (id, isComplete) = try await retry.run(task)
+        if !current { nameEdits(since: task, retry: id, changes) }
+        if !isComplete { throw ClientExit(1) }
     }
 
     /// Warns of local edits since the submission, since a retry runs the old files.
-    private func nameEdits(since task: TaskView, retry id: String, _ connection: Connection) async {
-        guard task.spec?.files?.inputs != nil, let folder = task.spec?.resultFolder else { return }
-        guard let origins = UploadCacheFolder()?.origins(for: task.id), origins.knowsUpload else {
-            return Output.notice(
-                "the retry runs the files as they were sent, without later changes")
+    private func nameEdits(since task: TaskView, retry id: String, _ changes: RetryChanges?) {
+        var edits = task.jobPaths.script.flatMap { task.predates($0) ? Shell.quoted($0) : nil }
+        if task.spec?.files?.inputs != nil,
+            let folder = task.spec?.resultFolder ?? task.jobPaths.folder
+        {
+            guard let origins = UploadCacheFolder()?.origins(for: task.id), origins.knowsUpload
+            else {
+                return Output.notice(
+                    "the retry runs the files as they were sent, without later changes")
+            }
+            edits = origins.edits(in: folder).text ?? edits
         }
-        guard let edits = origins.edits(in: folder).text,
-            let spec = try? await connection.task(id).spec
-        else { return }
-        let line = RunLine(spec)
-        let variables =
-            line.missingVariables.nonEmpty.map {
-                "export \($0.joined(separator: ", ")) as before, and "
-            } ?? ""
+        guard let edits else { return }
+        let node = (common.node.map { [$0] } ?? []).typed("--node")
+        let switches = (withDependents ? ["--with-dependents"] : []) + (fresh ? ["--fresh"] : [])
+        var options = switches + (from.map { [$0] } ?? []).typed("--from")
+        if let changes { options += TaskOption.all.flatMap { $0.arguments(changes.view) } }
+        let cancel = Shell.line(["client", "cancel"] + node + [id])
+        let again = Shell.line(["client", "retry", "--current"] + node + options + [task.id])
+        // The retry may have ended by then, which `cancel` reports as an error.
         Output.notice(
             "the retry runs the files as they were sent, without your changes to \(edits); to use "
-                + "those, \(variables)run: client cancel \(id); \(line.textFromHere)")
+                + "those, run: \(cancel); \(again)")
     }
 }
 

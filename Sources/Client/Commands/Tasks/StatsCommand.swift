@@ -135,7 +135,7 @@ struct StatsCommand: AsyncParsableCommand {
             for task in stats {
                 let isShared = task.unnamedLimits?.contains("memory") == true
                 table.rows.append([
-                    task.id, task.node ?? "-", UsageText.seconds(task.usage.cpuSeconds),
+                    list.shown(task.id), task.node ?? "-", UsageText.seconds(task.usage.cpuSeconds),
                     StatsCommand.share(of: task, &marks), UsageText.bytes(task.memory),
                     isShared ? "shared" : UsageText.bytes(task.memoryLimit),
                     UsageText.peak(task.usage),

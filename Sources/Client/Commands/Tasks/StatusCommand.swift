@@ -59,6 +59,8 @@ struct StatusCommand: AsyncParsableCommand {
         if task.state == .running, task.waitsFor == nil, task.array == nil {
             page.stats = try? await connection.stats(of: task.id, timeout: Self.statsWait)
         }
-        return page.lines
+        let own = [task.command, task.labels, task.spec?.localOptions, task.name.map { [$0] }]
+        let words = own.flatMap { $0 ?? [] }
+        return page.lines.map { list.shown($0, except: words) }
     }
 }

@@ -94,7 +94,7 @@ struct WaitCommand: AsyncParsableCommand {
         var code: Int32 = 0
         for (task, spec) in tasks.map({ ($0.id, $0.spec) }) {
             let end = try await ends.end(of: task)
-            Output.line(tasks.count > 1 ? "\(task) \(end.state)" : end.state.name)
+            Output.line(tasks.count > 1 ? "\(ShortID.shown(task)) \(end.state)" : end.state.name)
             await Steps.showLostChanges(for: end, sentAs: spec, connection)
             let advice = await RetryAdvice(for: end, connection)
             let own = TaskEnd.code(

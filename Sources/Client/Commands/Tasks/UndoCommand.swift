@@ -29,7 +29,7 @@ struct UndoCommand: AsyncParsableCommand {
 
     func run() async throws {
         let undo = try DownloadUndo(of: try task.map(Connection.expanded), isDryRun: dryRun)
-        Output.lines(undo.lines)
+        Output.lines(undo.lines.map { ShortID.shown($0) })
         if undo.isIncomplete, !dryRun { throw ClientExit(1) }
     }
 }

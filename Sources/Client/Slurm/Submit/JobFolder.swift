@@ -35,12 +35,21 @@ struct JobFolder {
     /// Maps a local path to its path inside the job; `nil` if the job cannot reach it.
     func place(of file: String) -> String? {
         guard !["/dev/null", "none"].contains(file) else { return file }
-        let whole = LocalPath(file, in: path)
+        guard isShared else { return Self.place(of: file, inCopyOf: path) }
+        return shared.contains(where: Self.plain(file, in: path).lies) ? file : nil
+    }
+
+    /// Maps a local path into a job that has a copy of `folder`; `nil` if it is outside.
+    static func place(of file: String, inCopyOf folder: String) -> String? {
+        let plain = plain(file, in: folder)
+        guard plain.lies(in: folder) else { return nil }
+        return LocalPath("\(TaskFiles.directory)/\(LocalPath(plain).below(folder))").normalized
+    }
+
+    private static func plain(_ file: String, in folder: String) -> String {
+        let whole = LocalPath(file, in: folder)
         let names = LocalPath(LocalPath(whole.path).names.joined(separator: "/")).namesInsideFolder
-        let plain = "/" + (names ?? []).joined(separator: "/")
-        guard !isShared else { return shared.contains(where: plain.lies) ? file : nil }
-        guard plain.lies(in: path) else { return nil }
-        return LocalPath("\(TaskFiles.directory)/\(LocalPath(plain).below(path))").normalized
+        return "/" + (names ?? []).joined(separator: "/")
     }
 
     /// Maps an option's path into the job; throws if the job cannot reach it.

@@ -95,6 +95,9 @@ package struct JobScript {
         return all
     }
 
+    /// Whether the script has `#SBATCH` lines that count.
+    var hasDirectives: Bool { header.contains { $0.hasPrefix(Self.mark) } }
+
     /// What the user should know about how the script was read.
     var warnings: [String] {
         let count = header.count
@@ -117,7 +120,7 @@ package struct JobScript {
         guard let path = command.dropFirst(isShell ? 1 : 0).first,
             let start = LocalPath(path).content(sizeBytesMax: 16 << 10),
             let script = try? JobScript(bytes: start),
-            script.header.contains(where: { $0.hasPrefix(mark) })
+            script.hasDirectives
         else { return nil }
         return "run ignores the \(mark) lines in \(path); to apply them, use: client slurm sbatch "
             + Shell.quoted(path)

@@ -68,10 +68,7 @@ struct JobSubmission {
                 "\(tool): warning: each node has its own copy of the folder, and does not see what the others write"
             )
         }
-        // Send the software environment: the client can't tell whether the script needs it.
-        let choice = try SoftwareChoice(
-            request.files, for: request.checkedSpec(), in: folder.path, variables: origin.variables)
-        request.files.withEnv = choice.omitted != nil
+        try request.sendEnvironment(in: folder.path, origin.variables)
     }
 
     /// Waits for the job, and fetches its files unless it ran in a shared folder.

@@ -50,6 +50,14 @@ package struct RetryAdvice {
         (["client retry"] + options + [task.id]).joined(separator: " ")
     }
 
+    /// The hint for a failed array that was sent files, unless it has hit a limit.
+    func lineForEdits(to task: TaskView) -> String? {
+        guard task.state == .failed, options.isEmpty, task.spec?.localFolder != nil,
+            CurrentFiles.wereSent(with: task)
+        else { return nil }
+        return "once you have mended your files, run: client retry --current \(task.id)"
+    }
+
     /// The retry hint for a task that is not an array; `nil` unless it ended by hitting a limit.
     package func line(for task: TaskView) -> String? {
         let more = [memoryBytes.map { _ in "memory" }, timeoutSeconds.map { _ in "time" }]

@@ -30,6 +30,7 @@ package enum TaskEnd {
             let subject = name.map { "array \($0)" } ?? "the array"
             for line in ArrayText.summary(of: task, array, subject: subject) { Output.notice(line) }
             Output.notice(advice.memoryLine)
+            Output.notice(advice.lineForEdits(to: task))
             Output.notice(
                 "to run the members that are not complete again: \(advice.command(for: task))")
         } else if let words = words(on: task) {

@@ -11,9 +11,6 @@ package struct RunLine {
     package var words: [String] {
         invocation + (command.first?.hasPrefix("-") == true ? ["--"] : []) + command
     }
-    /// The task's variables that are unset in this shell, although a resubmission would read their
-    /// values from it.
-    package let missingVariables: [String]
     private let invocation, command: [String]
     /// The folder to run the line in; `nil` for the current folder.
     private let folder: String?
@@ -27,7 +24,7 @@ package struct RunLine {
         let typed = spec.localOptions?.prefix { $0 != "--" }
         let names = (shown.environment ?? []).filter { $0.keyAndValue == nil }.distinct
         // Skip the variables that the client sets itself when it sends installed folders.
-        missingVariables = names.filter { name in
+        let missingVariables = names.filter { name in
             EnvironmentVariables.own(name) == nil
                 && ![
                     "CONDA_", "MAMBA_", "UV_", "VIRTUAL_ENV", "R_LIBS", "MATPLOTLIBRC",
@@ -55,9 +52,7 @@ package struct RunLine {
             + (spec.dependencies ?? []).flatMap {
                 RunLine.arguments(for: $0, isBelowTop: isBelowTop)
             }
-        command =
-            Array((spec.localOptions ?? []).drop { $0 != "--" }.dropFirst()).nonEmpty
-            ?? spec.command
+        command = spec.typedCommand
         folder = spec.localFolder == LocalPath(".").resolved ? nil : spec.localFolder
     }
 

@@ -43,7 +43,7 @@ extension RunRequest {
         interrupts?.attach(to: connection)
         Output.notice(reply.notice)
         Output.notice(StartTime.notice(for: spec, now: .now))
-        guard let interrupts else { return Output.line(reply.task.id) }
+        guard let interrupts else { return Output.line(ShortID.shown(reply.task.id)) }
         guard !isArray else {
             return try await AttachedArray(reply.task, submission, interrupts, connection)
                 .run(isTagged: isTagged, keepsOrder: keepsOrder)

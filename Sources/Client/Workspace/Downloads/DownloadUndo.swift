@@ -77,6 +77,9 @@ package struct DownloadUndo {
             $1.task.hasPrefix(word) || $1.task.hasSuffix(word)
         }
         if let found = named ?? byID.first(where: { $1.task == word }) { return [found] }
+        if byID.isEmpty, let found = (here + all).first(where: { Self.isJob(word, $1.task) }) {
+            return [found]
+        }
         let tasks = byID.map(\.1.task).distinct
         guard tasks.count < 2 else {
             throw ClientFailure(
@@ -90,6 +93,13 @@ package struct DownloadUndo {
                     } ?? ""))
         }
         return [found]
+    }
+
+    /// Whether a word is the job number of a task or array member.
+    private static func isJob(_ word: String, _ task: String) -> Bool {
+        let member = MemberID(word)
+        guard let suffix = Int(member?.array ?? word).flatMap(ShortID.suffix) else { return false }
+        return task.hasSuffix(suffix + (member.map { "_\($0.index)" } ?? ""))
     }
 
     private mutating func describe(_ undo: Undo, _ header: JournalHeader) {

@@ -11,6 +11,10 @@ final class PartSharing {
     private let isApart: Bool
     private let local: LocalMerge
     private lazy var grid = try? task.spec?.checkedGrid()
+    /// What the first array in a chain of retries was sent.
+    private lazy var firstUpload = task.array?.retryOf?.first.flatMap {
+        UploadCacheFolder()?.origins(for: $0)
+    }
     private lazy var runFolders = RunFolders()
     /// The download's start time; older local files can't be from another rank or chunk.
     private lazy var startNanoseconds = Self.nextFileTime()
@@ -42,6 +46,7 @@ final class PartSharing {
         options.lineage.group = options.lineage.author
         options.lineage.author += " \(indices)"
         if part.isInherited, let earlier = task.array?.retryOf {
+            options.earlierUpload = firstUpload
             // The other chunks of its array are no ancestors of this one.
             options.lineage.ancestors = options.lineage.ancestors.map {
                 earlier.contains($0) ? "\($0) \(indices)" : $0

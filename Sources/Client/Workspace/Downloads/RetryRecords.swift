@@ -3,7 +3,7 @@ package import ControlAPI
 import FileTrees
 import Model
 
-/// This machine's record of which tasks are retries, and so ran on an earlier task's files.
+/// This machine's record of which tasks are retries, and of what.
 package struct RetryRecords {
     /// How many retries are remembered; the oldest are forgotten first.
     static let countMax = 10_000
@@ -12,22 +12,34 @@ package struct RetryRecords {
 
     package init() {}
 
-    /// Gives a retry the records of its task: what was sent and when, and its paths in the home.
-    package func add(_ retry: String, of task: TaskView) {
-        HomeRecords(LocalUser.current.variables)?.copy(of: task, for: retry)
-        guard let folder, let id = TaskID(retry), task.spec?.files != nil else { return }
+    /// Records a retry; unless it has its own files, it gets its task's records of what was sent,
+    /// and of the paths in the home.
+    package func add(_ retry: String, of task: TaskView, hasOwnFiles: Bool = false) {
+        if !hasOwnFiles { HomeRecords(LocalUser.current.variables)?.copy(of: task, for: retry) }
+        guard let folder, let id = TaskID(retry) else { return }
         try? Files.makeDirectory(folder)
         for name in Files.names(in: folder).dropLast(Self.countMax - 1) {
             Files.remove("\(folder)/\(name)")
         }
         let earlier = predecessors(of: task) + [task.member?.array, task.id].compactMap { $0 }
         // Without a record of the upload, a download backs up all that it replaces.
-        guard (try? Files.write(text: earlier.joined(separator: " "), to: "\(folder)/\(id)")) != nil
+        guard
+            (try? Files.write(text: earlier.joined(separator: " "), to: "\(folder)/\(id)")) != nil,
+            !hasOwnFiles
         else { return }
         UploadCacheFolder()?.copyRecord(of: task.schedule ?? task.id, for: retry)
     }
 
-    /// The schedule and the tasks that a task repeats; the one that sent the files comes first.
+    /// This machine's latest retry of a whole task, or of a retry of it.
+    package func latestRetry(of task: String) -> String? {
+        guard let folder else { return nil }
+        return Files.names(in: folder).reversed().first { name in
+            let earlier = Files.text("\(folder)/\(name)")?.fields(separatedBy: " ") ?? []
+            return earlier.contains(task) && earlier.allSatisfy { MemberID($0) == nil }
+        }
+    }
+
+    /// The schedule and the tasks that a task repeats, oldest first.
     func predecessors(of task: TaskView) -> [String] {
         let recorded = TaskID(task.member?.array ?? task.id).flatMap { id in
             folder.flatMap { Files.text("\($0)/\(id)") }

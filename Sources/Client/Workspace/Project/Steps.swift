@@ -53,7 +53,7 @@ package struct Steps {
             guard let step = try? await connection.task(id),
                 step.spec?.resultFolder == spec.resultFolder
             else { continue }
-            let name = step.name ?? String(id.suffix(12))
+            let name = step.name ?? ShortID.of(id)
             func line(_ cause: OutputRemark.Cause) -> String? {
                 step.remarks.first { $0.cause == cause.rawValue }
                     .map { "earlier step \(name): \($0.message)" }
@@ -101,7 +101,7 @@ package struct Steps {
         for upload in uploads.prefix(Self.ancestorsMax) { await noteHiddenEdits(by: upload) }
         await noteUnnamedFiles(of: all)
         if let steps = implied.map(\.task).distinct.nonEmpty {
-            let commands = steps.filter { !isMerged($0) }.map { "client cp \($0.suffix(12)):" }
+            let commands = steps.filter { !isMerged($0) }.map { "client cp \(ShortID.of($0)):" }
             notices.append(
                 "the task starts from the files of \(steps.map(name).abridged); "
                     + (commands.count > 3 || commands.isEmpty
@@ -112,6 +112,17 @@ package struct Steps {
         return given.filter {
             $0.upload == nil && ($0.condition != nil || !replaced.contains($0.task))
         } + uploads
+    }
+
+    /// Warns of the local edits that the files of a retry's parents will hide.
+    package mutating func noteHiddenEdits(under dependencies: [DependencyView]) async {
+        for upload in dependencies.filter({ $0.upload != nil }).suffix(Self.ancestorsMax) {
+            let parent = try? await api.connection.task(ifKept: upload.task)
+            // A parent that has not completed is replaced by its own retry.
+            guard parent?.state == .complete else { continue }
+            known[upload.task] = .some(parent)
+            await noteHiddenEdits(by: upload)
+        }
     }
 
     /// `--upload-from` dependencies on the `named` tasks and their ancestors, oldest first.
@@ -198,7 +209,7 @@ package struct Steps {
     }
 
     private func name(of id: String) -> String {
-        (known[id] ?? nil)?.name.map { "\($0) (\(id.suffix(12)))" } ?? "task \(id.suffix(12))"
+        (known[id] ?? nil)?.name.map { "\($0) (\(ShortID.of(id)))" } ?? "task \(ShortID.of(id))"
     }
 
     /// Returns dependencies that supply those files of fetched steps which the upload lacks, since

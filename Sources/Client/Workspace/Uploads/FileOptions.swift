@@ -21,6 +21,11 @@ package struct FileOptions {
     /// The value of `--apart`.
     package var apart: String?
 
+    /// For a retry: whether the local copies of the checkpoint folders stay here.
+    var omitsCheckpoints = false
+    /// For a retry: the absolute paths in the home that count as if the command named them.
+    var mentionedPaths: [String] = []
+
     /// The project that `--here` sends; if `nil`, it sends the current folder.
     package var project: Project?
 

@@ -11,22 +11,58 @@ struct LocalCheckpoints {
     private let paths: [TreePath]
     private let isArray: Bool
     private let downloads: [String]
+    /// Whether the local state stays here, as for a retry that has other checkpoints, or wants none.
+    private let areOmitted: Bool
 
     /// Files whose only purpose is to keep an empty folder in Git.
     private static let placeholders: Set<[UInt8]> = Set(
         [".gitkeep", ".keep", ".gitignore", ".magpieignore"].map { Array($0.utf8) })
 
-    init(for spec: SpecView) throws {
+    init(for spec: SpecView, areOmitted: Bool = false) throws {
+        self.areOmitted = areOmitted
         paths = try Set(spec.checkpointFolders.map { try TreePath($0) }).sorted()
         isArray = spec.array != nil
         downloads = spec.files?.download ?? []
     }
 
     /// The folders that `--here` sends although Git ignores them.
-    var keptFolders: [TreePath] { isArray ? [] : paths.filter { !$0.isRoot } }
+    var keptFolders: [TreePath] { isArray || areOmitted ? [] : paths.filter { !$0.isRoot } }
+
+    /// Takes the local state out of `sources` if it is omitted, and returns a notice of that;
+    /// otherwise checks that it may go.
+    func settle(_ sources: inout [PackSource]) throws -> [String] {
+        guard areOmitted else {
+            try check(sources)
+            return []
+        }
+        var omitted = paths.filter { path in
+            !path.isRoot && !sources.contains { $0.destination == path }
+        }
+        var left = PathTally()
+        for path in omitted { try Self.forEachFile(.below(path), of: sources) { left.add($0) } }
+        if paths.contains(.root), isArray, !downloads.isEmpty {
+            let whole = sources.filter(\.destination.isRoot)
+            try Self.forEachFile(.matching(DownloadGlobs(downloads)), of: whole) {
+                omitted.append($0)
+                left.add($0)
+            }
+        }
+        for index in sources.indices {
+            sources[index].omittedPaths += omitted.filter(sources[index].destination.contains)
+        }
+        let cause = isArray ? "each member has its own checkpoint" : "it starts over"
+        let notice =
+            left.text.map { ["the retry is not sent the local \($0), since \(cause)"] } ?? []
+        guard !isArray else { return notice }
+        return notice
+            + paths.filter { !omitted.contains($0) }.map {
+                "the retry still gets your copy of the checkpoint folder \($0.isRoot ? "." : $0.shownFromHome); "
+                    + "to start over, move the saved state out of it"
+            }
+    }
 
     /// Refuses uploads that would give the members of an array each other's state.
-    func check(_ sources: [PackSource]) throws {
+    private func check(_ sources: [PackSource]) throws {
         guard isArray else { return }
         for path in paths where !path.isRoot {
             // Allow an explicit --upload into a checkpoint folder: the user intends those files for
@@ -38,8 +74,8 @@ struct LocalCheckpoints {
             let word = Shell.quoted("\(path)")
             throw ClientFailure(
                 run: "--checkpoint \(word): every member would start from the local \(sent), which "
-                    + "may be another member's state; to resume an array, use: client retry ID; to "
-                    + "start over, move \(word) away; to give it to all members, add: --upload \(word)"
+                    + "may be another member's state; to resume an array, use: client retry "
+                    + "--current ID; to start over, move \(word) away; to give it to all members, add: --upload \(word)"
             )
         }
         if paths.contains(.root) { try checkWholeWork(sources) }
@@ -63,7 +99,8 @@ struct LocalCheckpoints {
             run:
                 "--checkpoint .: every member would start with the local \(sent), which --download "
                 + "matches and which may be another member's state; to resume an array, use: client "
-                + "retry ID; to start over, move those files away or add them to .magpieignore")
+                + "retry --current ID; to start over, move those files away or add them to .magpieignore"
+        )
     }
 
     /// A notice for each checkpoint folder that `--here` does not send completely.

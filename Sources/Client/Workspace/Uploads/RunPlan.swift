@@ -24,6 +24,11 @@ package struct RunPlan {
     /// The lines that are shown only once for each project.
     private var firstNotices: [String] = []
 
+    /// The variables that activate the installed folders.
+    private(set) var activation: [String] = []
+    /// The defaults for the tools that the project uses.
+    var toolSettings: [String] { home?.settings ?? [] }
+
     /// How many symlinks pointing outside the project are listed.
     private static let linksShownMax = 20
 
@@ -63,7 +68,7 @@ package struct RunPlan {
         var choice = try SoftwareChoice(files, for: spec, in: real, variables: shell, tool: tool)
         if isAtHome, let project = files.project, let user = UserHome(shell) {
             let words = ArgumentPaths.parts(of: spec.command) + Self.values(of: given)
-            home = HomePlan(of: project, in: user, words: words)
+            home = HomePlan(of: project, in: user, words: words + files.mentionedPaths)
             let warning = files.withoutEnv ? nil : home?.chooseModels(shell, for: given)
             notices += [warning].compactMap { $0 }
             choice.models = home?.models.parts(in: user) ?? []
@@ -82,8 +87,8 @@ package struct RunPlan {
         uploads.omittedEnvironment = choice.omitted
         leftBehind = LeftBehind(
             plan: uploads, folder: real, variables: shell, hasFiles: given.files != nil)
-        // Later settings override earlier ones.
-        var environment = added + (software?.variables ?? []) + (given.environment ?? [])
+        activation = added + (software?.variables ?? [])
+        var environment = activation + (given.environment ?? [])  // Later settings win.
         if files.here || files.namesSoftware {
             spec.localHome = shell["HOME"].flatMap { LocalPath($0).resolved }
             if !hasOwnRoot, choosesVariables {

@@ -19,6 +19,7 @@ package struct UploadPlan: Sendable {
     let project: Project?
     /// The mount points in `/work` of installed folders and data sets; uploads skip these paths.
     private let takenPaths: [TreePath]
+    private let checkpoints: LocalCheckpoints
     /// The local folder that stands for `/work`.
     private let top: String
     /// An environment that is not sent, though the command may need it.
@@ -55,7 +56,7 @@ package struct UploadPlan: Sendable {
         } else if let project, let word = command.first, word.isAbsolutePath {
             command[0] = project.place(of: word)
         }
-        let checkpoints = try LocalCheckpoints(for: spec)
+        checkpoints = try LocalCheckpoints(for: spec, areOmitted: files.omitsCheckpoints)
         if files.here {
             let named = files.project.map { project in
                 (ArgumentPaths.parts(of: spec.command) + ["."]
@@ -83,8 +84,7 @@ package struct UploadPlan: Sendable {
         // Don't upload `.magpie-home`, which `client cp` may have left in the project.
         if project != nil { sources[0].omittedPaths.append(.taskHome) }
         sources = try RepositoryUpload.completing(sources + repositories())
-        try checkpoints.check(sources)
-        notices = try checkpoints.notices(sources)
+        notices = try checkpoints.settle(&sources) + checkpoints.notices(sources)
         try addTrackerSettings()
         guard project?.top == project?.folder else { return }
         if spec.files != nil, (try? TreePath(spec.workdir ?? TaskFiles.directory))?.isRoot == true,
@@ -128,7 +128,7 @@ package struct UploadPlan: Sendable {
             repositories.append(git)
         }
         own = try RepositoryUpload.completing(own + repositories)
-        try LocalCheckpoints(for: spec).check(own)
+        _ = try checkpoints.settle(&own)
         sources += own
     }
 

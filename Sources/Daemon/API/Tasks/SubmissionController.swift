@@ -80,12 +80,31 @@ struct SubmissionController: Sendable {
         }
         var start: Checkpoint?
         if let name = body.from { start = try await checkpoint(named: name, of: task, member) }
+        // A retry keeps the task's Unix account and variables, so only the owner may choose its code.
+        if !context.caller.owns(task.spec.submitter),
+            body.current != nil || body.parents != nil && context.caller.role != .admin
+        {
+            throw AccessDenied.forbidden(
+                "task \(id) belongs to another submitter, so its retry cannot have other files or "
+                    + "parents; retry it as it is, or submit a task of your own")
+        }
         var retry = try TaskRetry(
-            of: task, incomplete: incomplete, only: member?.index, from: start)
+            of: task, incomplete: incomplete, only: member?.index, from: start,
+            parents: try Self.ids(in: body.parents ?? [:]))
         if start == nil { retry.resume(task, results, isFresh: body.fresh == true) }
+        if let files = body.current { try retry.apply(files) }
         if let changes = body.changes { try retry.apply(changes) }
         if !context.caller.owns(task.spec.submitter) { retry.dropSocket() }
         return (id, retry)
+    }
+
+    private static func ids(in parents: [String: String]) throws -> [TaskID: TaskID] {
+        try parents.reduce(into: [:]) { ids, pair in
+            guard let old = TaskID(pair.key), let new = TaskID(pair.value) else {
+                throw InvalidInput(field: "parents", "expected whole task IDs as keys and values")
+            }
+            ids[old] = new
+        }
     }
 
     /// Finds a task's or array member's checkpoint by name, even one that attempts do not resume

@@ -7,14 +7,17 @@ struct TaskRetry: Sendable {
     private(set) var spec: TaskSpec
     /// Notes for the user on how the retry differs from the original.
     private(set) var notices: [String] = []
+    /// Whether the inputs and installed folders are a new upload.
+    private var hasOwnFiles = false
 
     /// Plans the retry of a task, an array, or the single array member given by `only`.
     ///
     /// `incomplete` lists the array members that failed, were lost or were canceled. Given a
-    /// checkpoint `start`, even a complete or unfinished task can be retried.
+    /// checkpoint `start`, even a complete or unfinished task can be retried. `parents` maps the
+    /// task's parents to the tasks that the retry waits for in their place.
     init(
         of task: TaskStatus, incomplete: MemberIndices, only member: UInt32?,
-        from start: Checkpoint?
+        from start: Checkpoint?, parents: [TaskID: TaskID]
     ) throws(Refusal) {
         spec = task.spec.withDueTime(task.submitted)
         // The retry of a schedule's run is an ordinary task.
@@ -42,7 +45,7 @@ struct TaskRetry: Sendable {
                     : "kept the start time \(time)")
         }
         if task.hasRun { spec.notBefore = nil }
-        spec.dependencies = try Self.remainingDependencies(of: task)
+        spec.dependencies = try Self.remainingDependencies(of: task, replacing: parents)
         let dropped = task.spec.dependencies.count - spec.dependencies.count
         if dropped > 0 {
             notices.append(
@@ -109,6 +112,14 @@ struct TaskRetry: Sendable {
         }
     }
 
+    /// Gives the retry the files that its submitter has uploaded for it.
+    mutating func apply(_ files: RetryFiles) throws(InvalidInput) {
+        try files.apply(to: &spec)
+        hasOwnFiles = files.view.files != nil
+        guard hasOwnFiles, spec.checkpoint?.startTrees.isEmpty == false else { return }
+        notices.append("a checkpoint's files replace those sent; to start over, add --fresh")
+    }
+
     /// Drops `--with-client`, so that another submitter's program cannot use the API as the user
     /// who requests the retry.
     mutating func dropSocket() {
@@ -119,10 +130,14 @@ struct TaskRetry: Sendable {
                 + "the cluster")
     }
 
-    /// The trees a node needs to accept the retry, with their names for error messages.
+    /// The original's trees that a node needs to accept the retry, with their names for error
+    /// messages.
+    ///
+    /// A new upload is left out: as in a submission, nothing touches it before the access check.
     var trees: [(tree: BlobDigest, name: String)] {
-        [(spec.files?.inputs, "input files"), (spec.array?.entries, "entries")]
-            .compactMap { tree, name in tree.map { ($0.digest, name) } }
+        let entries = spec.array?.entries.map { [($0.digest, "entries")] } ?? []
+        guard !hasOwnFiles else { return entries }
+        return (spec.files?.inputs.map { [($0.digest, "input files")] } ?? []) + entries
             + (spec.software?.folders ?? []).map { ($0.tree.digest, "folder \($0.path)") }
     }
 
@@ -172,11 +187,21 @@ struct TaskRetry: Sendable {
     }
 
     /// The dependencies a retry keeps: those that are unmet, supply files or select array members.
-    private static func remainingDependencies(of task: TaskStatus) throws(Refusal) -> [Dependency] {
+    private static func remainingDependencies(
+        of task: TaskStatus, replacing parents: [TaskID: TaskID]
+    ) throws(Refusal) -> [Dependency] {
+        if let other = Set(parents.keys).subtracting(task.spec.dependencies.map(\.parent)).min() {
+            throw Refusal(.invalid, "parents: task \(task.id) does not depend on task \(other)")
+        }
         // If the task ran, all its dependencies count as met, even if the parents were collected.
         var remaining: [Dependency] = []
         for status in task.dependencies {
             let (dependency, isMet) = (status.dependency, status.isMet || task.hasRun)
+            if let parent = parents[dependency.parent] {
+                remaining.append(
+                    Dependency(on: parent, dependency.condition, upload: dependency.upload))
+                continue
+            }
             if isMet, dependency.upload == nil, dependency.condition != .member { continue }
             guard let state = status.parentState else {
                 throw Refusal(
@@ -188,8 +213,8 @@ struct TaskRetry: Sendable {
                 throw Refusal(
                     .conflict,
                     "task \(task.id) depends on task \(dependency.parent), which ended as "
-                        + "\(state.rawValue), so a retry would be canceled at once; retry that "
-                        + "task, then run this one again with the new ID as its parent")
+                        + "\(state.rawValue), so a retry would be canceled at once; to run both "
+                        + "again, use: client retry --with-dependents \(dependency.parent)")
             }
             remaining.append(dependency)
         }
@@ -207,7 +232,7 @@ struct TaskRetry: Sendable {
         }
         (stored.submitter, stored.account) = (spec.submitter, spec.account)
         (stored.submittingTask, stored.dataHolders) = (spec.submittingTask, spec.dataHolders)
-        if !spec.data.isEmpty { stored.sketches = spec.sketches }
+        if !spec.data.isEmpty || hasOwnFiles { stored.sketches = spec.sketches }
         stored.hasTrustedSubmitter = spec.hasTrustedSubmitter
         return stored == spec
     }

@@ -71,6 +71,11 @@ enum ControlAPIDecoders {
         json(ResultsView.self),
         json(ResultsView.Amount.self),
         json(ResultsView.Removal.self),
+        json(RetryFiles.self) { files in
+            var spec = TaskSpec(command: ["true"])
+            spec.files = TaskFiles(inputs: nil)
+            try? files.apply(to: &spec)
+        },
         json(RetryRequest.self),
         json(RowView.self),
         json(RunningChunksView.self),

@@ -1,0 +1,22 @@
+import TestSupport
+import Testing
+
+/// Tests `retry --current` and `--with-dependents`, and a Slurm job's number and output.
+///
+/// The scripts are the functions of `Tests/Scenarios/Retry/checks`.
+@Suite(.sharesCore, .needsContainers, .needs("python3"), .timeLimit(.minutes(30)))
+struct RetryTests {
+    private static let files = [
+        "mends_a_sweep", "spares_files_that_only_the_retry_has_seen", "resumes_with_new_code",
+        "sends_the_environment_and_home", "refuses_what_it_cannot_send",
+    ]
+    private static let others = ["brings_dependents_back", "knows_a_job_by_its_number"]
+
+    @Test(.needs("script"), arguments: [files, others])
+    func `a mended task or job runs again, also with its dependents`(checks: [String]) async throws
+    {
+        try await TestCluster.run(of: 1) {
+            try await $0.play(checks, of: ["Home", "Runs", "Retry"])
+        }
+    }
+}
