@@ -20,8 +20,8 @@ struct ClientCommand: AsyncParsableCommand {
             The client can talk to any node of the cluster. It uses --node, then the MAGPIE_NODE \
             environment variable, then the socket of the daemon on this machine, then the cluster \
             that 'client cluster up' made. You can shorten \
-            a task ID to a unique prefix or suffix. ID_17 names member 17 of an array, and \
-            @last the task that you submitted last from this project or machine.
+            a task ID to a unique prefix or suffix, or give a Slurm job's number. ID_17 names member \
+            17 of an array, and @last the task that you submitted last from this project or machine.
 
             'run', 'wait' and 'exec' exit with the program's exit code, or with:
               124    the task timed out, and its program exited with 0

@@ -172,7 +172,8 @@ final class EntryPlacer {
                 return try placeBeside(incoming, incoming.obstacle)
             }
         }
-        if isFree || facts.isWritten {
+        // A retry's unchanged input may be what a member of an earlier array wrote.
+        if isFree || facts.isWritten || options.action(for: facts) == .saveBeside {
             facts.isEqual =
                 try new.isIdentical(to: FileName(target.name), status: local)
                 && !(isFree && displacesJournals(incoming))

@@ -115,8 +115,8 @@ package struct RetryRun {
         var (ids, notices) = ([String: String](), [String]())
         for parent in task.dependencies ?? [] where ids[parent.task] == nil {
             ids[parent.task] = retries[parent.task]
-            guard ids[parent.task] == nil, !parent.met, task.started == nil,
-                parent.state.map(RunState.finished.contains) == true,
+            guard ids[parent.task] == nil, parent.state.map(RunState.finished.contains) == true,
+                parent.isByMember ? parent.state != .complete : !parent.met && task.started == nil,
                 let retry = RetryRecords().latestRetry(of: parent.task),
                 let state = try await connection.task(ifKept: retry)?.state,
                 state == .complete || RunState.open.contains(state)
@@ -130,18 +130,21 @@ package struct RetryRun {
     /// Finds the owner's tasks that `task` has made impossible, parents first, and waits until the
     /// cluster has canceled them; it names the other direct dependents of any of these.
     private func endedDependents(of task: TaskView) async throws -> [TaskView] {
-        var (ends, found) = ([task.id: task.state], [TaskView]())
+        var (ends, found) = ([task.id: task], [TaskView]())
         let all = try await connection.dependents(of: task.id)
         let deadline = ContinuousClock.now + Self.endingMax
         for dependent in all {
             let links = (dependent.dependencies ?? []).filter { ends[$0.task] != nil }
             guard let parent = links.first?.task else { continue }
-            let isStopped = links.contains { $0.stops(dependent, afterEnd: ends[$0.task]) }
+            let isStopped = links.contains { $0.stops(dependent, afterEndOf: ends[$0.task]) }
             var cause: String?
             if dependent.cancelRequested {
                 cause = "was canceled by request"
             } else if dependent.submitter != task.submitter {
                 cause = "belongs to \(dependent.submitter ?? "another user")"
+            } else if !isStopped, !dependent.isTerminal, links.contains(where: \.isByMember) {
+                cause =
+                    "still runs some members; when it has ended, run: client retry --with-dependents \(dependent.id)"
             } else if !isStopped {
                 cause = "was not canceled by the end of task \(parent)"
             }
@@ -149,7 +152,7 @@ package struct RetryRun {
                 Output.notice("left out \(dependent.label), which \(cause)")
                 continue
             }
-            ends[dependent.id] = try await end(of: dependent, until: deadline).state
+            ends[dependent.id] = try await end(of: dependent, until: deadline)
             found.append(dependent)
         }
         if found.isEmpty { Output.notice("no task has ended because task \(task.id) did") }
@@ -177,16 +180,18 @@ package struct RetryRun {
 }
 
 extension DependencyStatusView {
-    /// Whether the parent's end keeps `dependent`, or some of its members, from running.
-    fileprivate func stops(_ dependent: TaskView, afterEnd state: RunState?) -> Bool {
-        switch condition {
-        case Dependency.Condition.success.name: state != .complete
-        case Dependency.Condition.failure.name: state == .canceled
+    fileprivate var isByMember: Bool { condition == Dependency.Condition.member.name }
+
+    /// Whether the parent's end has kept `dependent` or some of its members from running, or will
+    /// keep all of it.
+    fileprivate func stops(_ dependent: TaskView, afterEndOf parent: TaskView?) -> Bool {
+        guard let parent, dependent.state != .complete else { return false }
+        if condition == Dependency.Condition.failure.name { return parent.state == .canceled }
+        guard parent.state != .complete else { return false }
         // Members whose counterparts are complete still run, and may take long.
-        case Dependency.Condition.member.name:
-            state != .complete && dependent.isTerminal && dependent.state != .complete
-        default: false
-        }
+        return isByMember
+            ? dependent.isTerminal || parent.array?.counts[.complete] == 0
+            : condition == Dependency.Condition.success.name
     }
 }
 
