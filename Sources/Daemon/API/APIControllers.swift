@@ -10,6 +10,7 @@ struct APIControllers: Sendable {
     let notify: NotifyController
     let results: ResultController
     let submissions: SubmissionController
+    let dependents: DependentController
     let exec: ExecController
     let forwards: ForwardController
     let logs: LogController
@@ -43,6 +44,7 @@ struct APIControllers: Sendable {
         notify = NotifyController(driver)
         results = ResultController(driver, finder)
         submissions = SubmissionController(driver, finder, rules, trees)
+        dependents = DependentController(driver, finder, scanner)
         exec = ExecController(driver, finder)
         forwards = ForwardController(driver, finder)
         logs = LogController(driver, finder)
