@@ -219,7 +219,7 @@ import Testing
         var limits = LimitsView(defaults: amounts, submitters: [])
         limits.warnings = []
         var retry = RetryRequest(id: "i", ack: "1", fresh: true, from: "f")
-        retry.changes = RetryChanges()
+        (retry.changes, retry.current, retry.parents) = (RetryChanges(), RetryFiles(), [:])
         var row = RowView(state: .complete)
         (row.index, row.values, row.entry, row.exitCode) = (1, [], "e", 0)
         (row.seconds, row.memoryPeak, row.lastLine, row.logError) = (1, 1, "l", "e")

@@ -32,6 +32,7 @@ import TreeFixtures
                 "GET /v1/tasks/{id}/why", "GET /v1/tasks/{id}/events", "GET /v1/images",
                 "GET /v1/images/lookup", "GET /v1/usage", "GET /v1/cron", "GET /v1/schedules",
                 "GET /v1/schedules/{id}", "GET /v1/schedules/{id}/runs",
+                "GET /v1/tasks/{id}/dependents",
                 "GET /v1/health", "GET /v1/nodes/{id}/drain", "GET /v1/limits", "GET /v1/data",
             ]
         ),
@@ -320,6 +321,23 @@ import TreeFixtures
             let canceled = try await team.ask("bob", "POST /v1/tasks/cancel", #"{"names":["job"]}"#)
                 .text
             #expect(canceled.contains(his.id) && !canceled.contains(hers.id))
+        }
+    }
+
+    @Test func `only its owner gives a retry other files, and only their own`() async throws {
+        try await TestAPI.run(isSecure: true) { api in
+            let team = try Team(api)
+            let route = "POST /v1/tasks/\(try await team.ended("alice", #""files":{}"#))/retry"
+            let (hers, his) = (
+                try await team.upload("alice", "a"), try await team.upload("bob", "b")
+            )
+            for (name, tree, status) in [
+                ("alice", his, 403), ("ci", hers, 403), ("boss", hers, 403), ("alice", hers, 201),
+            ] {
+                let body = #"{"current":{"files":{"inputs":\#(tree.json)}}}"#
+                #expect(try await team.ask(name, route, body).status == status, "\(name)")
+            }
+            #expect(try await team.ask("ci", route, #"{"parents":{}}"#).status == 403)
         }
     }
 

@@ -105,6 +105,8 @@ import Testing
         POST /v1/tasks/{id}/retry %
         % | {} {"ack":null} {"fresh":true} {"from":"a"} | {"x":1} {"fresh":1} {"from":1}
         {"changes":%} | null {} {"memory":4194304,"timeout_seconds":null} | {"name":"a"} {"memory":"1G"}
+        {"current":%} | null {} {"command":["x"],"environment":["a="],"files":{}} | {"name":"a"} {"command":"x"} {"files":{"x":1}}
+        {"parents":%} | null {} | [] {"TASK":1} {"TASK":"01a2"}
         POST /v1/tasks/{id}/update {%}
         % | "hold":false "first":true,"hold":null "unlimited":true | "hold":null "unlimited":false "hold":1 "memory":1
         "timeout_seconds":% | 0.001 999999999 | 0 1000000000 "1"

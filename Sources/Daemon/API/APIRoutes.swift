@@ -49,6 +49,7 @@ extension APIRoute {
         APIRoute(.post, APIPaths.bulkCancel, .create) { $0.tasks.cancelMatching },
         APIRoute(.post, task + "/update", .changeOwnTask) { $0.updates.update },
         APIRoute(.post, task + "/retry", .changeOwnTask) { $0.submissions.retry },
+        APIRoute(.get, task + "/dependents", .everyRole) { $0.dependents.list },
         APIRoute(.post, task + "/fetched", .changeOwnTask) { $0.results.fetched },
         APIRoute(.post, task + "/discard", .changeOwnTask) { $0.results.discard },
         APIRoute(.post, task + "/exec", .enterOwnTask) { $0.exec.exec },

@@ -63,7 +63,7 @@ struct UpdateCommand: AsyncParsableCommand {
         try await connection.askOfEach(ids) { id in
             let task = try await connection.task(id)
             guard words.isEmpty else { throw try Self.restart(task, with: words, request, time) }
-            let name = CompactTaskTable.shortID(task.id)
+            let name = ShortID.of(task.id)
             let effects = try await connection.update(task, request, time: time)
             for effect in effects where effect.inEffect {
                 Output.line("\(name): \(effect.message)")
@@ -111,7 +111,7 @@ struct UpdateCommand: AsyncParsableCommand {
     ) throws -> ClientFailure {
         var request = request
         try time?.apply(to: &request, for: task)
-        let id = CompactTaskTable.shortID(task.id)
+        let id = ShortID.of(task.id)
         let options =
             resources
             + (request.timeoutSeconds.map { ["--timeout", "\(Int($0.rounded(.up)))s"] } ?? [])

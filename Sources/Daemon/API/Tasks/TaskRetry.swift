@@ -22,6 +22,8 @@ struct TaskRetry: Sendable {
         spec = task.spec.withDueTime(task.submitted)
         // The retry of a schedule's run is an ordinary task.
         spec.scheduleRole = nil
+        (spec.isHeld, spec.parallelCeiling) = (false, nil)
+        if spec.notify == .attached { spec.notify = nil }
         if let schedule = task.spec.owningSchedule {
             notices.append("the retry is an ordinary task, and no run of schedule \(schedule)")
         }
@@ -102,6 +104,8 @@ struct TaskRetry: Sendable {
     mutating func apply(_ changes: RetryChanges) throws(InvalidInput) {
         let before = SpecView(spec)
         try changes.apply(to: &spec)
+        // A Slurm job has timers of its own.
+        if changes.view.timeoutSeconds != nil { spec.timeLimit = spec.timeout }
         let after = SpecView(spec)
         if changes.view.notBefore != nil { notices.removeAll { $0.contains("the start time") } }
         for (noun, list) in [("constraint", \SpecView.constraints), ("resource", \.resources)] {
@@ -233,6 +237,7 @@ struct TaskRetry: Sendable {
         (stored.submitter, stored.account) = (spec.submitter, spec.account)
         (stored.submittingTask, stored.dataHolders) = (spec.submittingTask, spec.dataHolders)
         if !spec.data.isEmpty || hasOwnFiles { stored.sketches = spec.sketches }
+        (stored.firstSince, stored.parallelCeiling) = (spec.firstSince, spec.parallelCeiling)
         stored.hasTrustedSubmitter = spec.hasTrustedSubmitter
         return stored == spec
     }
