@@ -104,7 +104,8 @@ import Testing
     @Test func `an array follows its throttle up and down, and runs each member once`() throws {
         let cluster = try FileCluster(2)
         var spec = FileCluster.array(12, on: 1)
-        (spec.array?.parallelMax, spec.parallelCeiling, spec.resources.cpuMillis) = (2, 4_096, 100)
+        spec.array?.parallelMax = 2
+        (spec.parallelCeiling, spec.resources.cpuMillis) = (4_096, 100)
         cluster.submit(1, spec)
         cluster.pass(5)
         #expect(cluster.starts.count == 2)

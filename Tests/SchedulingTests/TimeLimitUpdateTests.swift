@@ -160,7 +160,8 @@ import Testing
     @Test func `a running chunk and the later ones get the limit for each member`() throws {
         let cluster = try FileCluster(2)
         var spec = FileCluster.array(6, on: 1)
-        (spec.array?.chunkSize, spec.array?.parallelMax) = (3, 1)
+        spec.array?.chunkSize = 3
+        spec.array?.parallelMax = 1
         spec.timeout = .seconds(5)
         cluster.submit(1, spec)
         cluster.pass(10) { !cluster.starts.isEmpty }
