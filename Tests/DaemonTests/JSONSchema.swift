@@ -85,6 +85,10 @@ struct JSONSchema {
             }
         case ("additionalProperties", _, .flag(false)):
             value.members.keys.allSatisfy { schema["properties", $0] != .null }
+        case ("additionalProperties", _, .object):
+            value.members.allSatisfy {
+                schema["properties", $0.key] != .null || allows($0.value, rule)
+            }
         case _ where Self.passive.contains(key): true
         default: preconditionFailure("the keyword \(key) is not implemented")
         }

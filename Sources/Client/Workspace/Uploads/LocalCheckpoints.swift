@@ -53,12 +53,15 @@ struct LocalCheckpoints {
         let cause = isArray ? "each member has its own checkpoint" : "it starts over"
         let notice =
             left.text.map { ["the retry is not sent the local \($0), since \(cause)"] } ?? []
-        guard !isArray else { return notice }
-        return notice
-            + paths.filter { !omitted.contains($0) }.map {
-                "the retry still gets your copy of the checkpoint folder \($0.isRoot ? "." : $0.shownFromHome); "
-                    + "to start over, move the saved state out of it"
-            }
+        let sent = paths.filter { path in
+            sources.contains { $0.destination == path && Files.exists($0.path) }
+        }
+        let folders = sent.map { $0.isRoot ? "." : $0.shownFromHome }
+        guard !isArray, !folders.isEmpty else { return notice }
+        return notice + [
+            "the retry still gets your copy of the checkpoint folder \(folders.abridged); to "
+                + "start over, move the saved state out of it"
+        ]
     }
 
     /// Refuses uploads that would give the members of an array each other's state.
@@ -75,7 +78,8 @@ struct LocalCheckpoints {
             throw ClientFailure(
                 run: "--checkpoint \(word): every member would start from the local \(sent), which "
                     + "may be another member's state; to resume an array, use: client retry "
-                    + "--current ID; to start over, move \(word) away; to give it to all members, add: --upload \(word)"
+                    + "--current ID; to start over, move \(word) away; to give it to all members, "
+                    + "add: --upload \(word)"
             )
         }
         if paths.contains(.root) { try checkWholeWork(sources) }

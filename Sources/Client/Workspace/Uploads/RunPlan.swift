@@ -160,7 +160,7 @@ package struct RunPlan {
             if let home {
                 notices += home.paths.notices(in: home.home)
                 visible.add(home.paths, in: home.home)
-                try uploads.add(home.paths, for: spec)
+                notices += try uploads.add(home.paths, for: spec)
                 leftBehind.homeOption = { [visible] in
                     HomePaths.option(for: $0, in: home.home, visible)
                 }

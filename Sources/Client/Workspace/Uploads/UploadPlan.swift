@@ -109,8 +109,9 @@ package struct UploadPlan: Sendable {
         }
     }
 
-    /// Adds paths in the user's home, which are sent with the task and copied back.
-    mutating func add(_ paths: HomePaths, for spec: SpecView) throws {
+    /// Adds paths in the user's home, which are sent with the task and copied back; returns
+    /// the notices about checkpoint folders among them.
+    mutating func add(_ paths: HomePaths, for spec: SpecView) throws -> [String] {
         homePaths = paths.all
         // Send a Git checkout's .git without credentials, as is done for the project.
         var (own, repositories) = (paths.sources, [PackSource]())
@@ -128,8 +129,9 @@ package struct UploadPlan: Sendable {
             repositories.append(git)
         }
         own = try RepositoryUpload.completing(own + repositories)
-        _ = try checkpoints.settle(&own)
+        let notices = try checkpoints.settle(&own)
         sources += own
+        return notices
     }
 
     /// The paths excluded so far from the main uploaded folder, except those that another upload
