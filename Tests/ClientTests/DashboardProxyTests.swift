@@ -42,6 +42,12 @@ import Testing
         Row("GET ~/v1/tasks?search=a%20b/../c", to: "/v1/tasks?search=a%20b/../c"),
         Row("GET ~/v1/trees/sha256%3Aab/file?path=a", to: "/v1/trees/sha256:ab/file?path=a"),
         Row("POST ~/v1/tasks/ab_1/cancel", to: "/v1/tasks/ab_1/cancel"),
+        Row("POST ~/v1/tasks/ab/update", to: "/v1/tasks/ab/update"),
+        // The client reads a sweep's numbers itself, and only for a session.
+        Row("GET ~/numbers/ab", [:], 400), Row("GET ~/numbers/ab?read=", [:], 400),
+        Row("GET ~/numbers/ab?read=a", ["cookie": ""], 401),
+        Row("GET ~/numbers/..%2Ftokens?read=a", [:], 403),
+        Row("POST ~/numbers/ab?read=a", [:], 403),
         // Requests through an ssh tunnel have another port, and are allowed.
         Row(
             "POST ~/v1/nodes/b/drain", ["host": "localhost:9", "origin": "http://localhost:9"],

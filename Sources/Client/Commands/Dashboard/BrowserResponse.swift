@@ -34,9 +34,14 @@ struct BrowserResponse {
                 refusal.status, ["content-type": "text/plain; charset=utf-8"],
                 ByteBuffer(string: refusal.message + "\n"))
         }
-        let body = try JSONEncoder().encode(ErrorBody(code: refusal.code, message: refusal.message))
-        try await finish(
-            refusal.status, ["content-type": "application/json"], ByteBuffer(bytes: body))
+        try await send(
+            json: ErrorBody(code: refusal.code, message: refusal.message), status: refusal.status)
+    }
+
+    /// Sends a value as JSON, and closes the connection.
+    func send(json value: some Encodable, status: HTTPResponseStatus = .ok) async throws {
+        let body = try JSONEncoder().encode(value)
+        try await finish(status, ["content-type": "application/json"], ByteBuffer(bytes: body))
     }
 
     /// Sets the session cookie, redirects the browser to `location`, and closes the connection.

@@ -1,3 +1,4 @@
+import Foundation
 import Glibc
 import NIOHTTP1
 
@@ -6,13 +7,15 @@ struct DashboardGate: Sendable {
     enum Verdict {
         /// Send this path and query to the node.
         case forward(String)
+        /// Answer with the numbers in a result file of this array's members.
+        case readNumbers(array: String, file: String)
         /// A one-time login link was redeemed: set the cookie, and redirect to the session's page.
         case enter(location: String, cookie: String)
         case refuse(Refusal)
     }
 
     /// An error that the proxy itself answers with.
-    struct Refusal {
+    struct Refusal: Error {
         let status: HTTPResponseStatus
         let code: String
         let message: String
@@ -53,6 +56,13 @@ struct DashboardGate: Sendable {
             return refuse(
                 .unauthorized, "no_session",
                 "This browser has no dashboard session here. \(renewal), then open the new link.")
+        }
+        if let array = DashboardRoutes.sweep(for: request.method, segments.dropFirst(2)) {
+            let query = URLComponents(string: String(request.uri[path.endIndex...]))?.queryItems
+            guard let file = query?.first(where: { $0.name == "read" })?.value, !file.isEmpty else {
+                return refuse(.badRequest, "invalid", "Name a result file with ?read=FILE.")
+            }
+            return .readNumbers(array: array, file: file)
         }
         guard let route = DashboardRoutes.path(for: request.method, segments.dropFirst(2)) else {
             return refuse(

@@ -24,6 +24,7 @@ final class DashboardProxy: Sendable {
     private let listener: any Channel
     private let browsers: AsyncStream<Browser>
     private let connections: BrowserConnections
+    private let numbers = SweepNumbers()
 
     /// Listens on a port, or on a free one if it is 0; `renewal` tells how to get a new link.
     ///
@@ -105,6 +106,12 @@ final class DashboardProxy: Sendable {
         case .forward(let target):
             connections.noteSession(on: channel)
             try await forward(request, to: target, response)
+        case .readNumbers(let array, let file):
+            connections.noteSession(on: channel)
+            switch await numbers.read(file, of: array, from: node) {
+            case .success(let table): try await response.send(json: table)
+            case .failure(let refusal): try await response.refuse(refusal)
+            }
         }
     }
 

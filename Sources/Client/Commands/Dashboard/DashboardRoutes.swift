@@ -14,7 +14,7 @@ enum DashboardRoutes {
         "tasks/*/rows", "tasks/*/history", "nodes/*/history",
     ]
     private static let actions = [
-        "tasks/*/cancel", "tasks/*/retry", "nodes/*/drain", "nodes/*/resume",
+        "tasks/*/cancel", "tasks/*/retry", "tasks/*/update", "nodes/*/drain", "nodes/*/resume",
         "schedules/*/pause", "schedules/*/resume",
     ]
     /// The file name suffixes of the dashboard's static files.
@@ -33,6 +33,14 @@ enum DashboardRoutes {
             isListed(method, segments)
         else { return nil }
         return "/" + segments.joined(separator: "/")
+    }
+
+    /// The array in a request for `numbers/ID`, which the client answers itself; otherwise `nil`.
+    static func sweep(for method: HTTPMethod, _ segments: ArraySlice<Substring>) -> String? {
+        guard method == .GET, segments.count == 2, segments.first == "numbers",
+            let id = segments.last.map(String.init), isPlain(id)
+        else { return nil }
+        return id
     }
 
     private static func isListed(_ method: HTTPMethod, _ segments: [String]) -> Bool {

@@ -125,6 +125,13 @@ struct Comparison {
         }
     }
 
+    /// The columns that come from result files, each with its exact and rounded text by row.
+    var resultColumns: [(key: String, cell: (Row) -> (exact: String, shown: String))] {
+        columns.filter(\.isResult).map { column in
+            (column.key, { (column.text($0), column.shown?($0) ?? "") })
+        }
+    }
+
     /// The IDs of the rows, in order.
     var ids: [String] { rows.map(\.id) }
 

@@ -61,7 +61,11 @@ struct CompareCommand: AsyncParsableCommand {
             )
         }
         var rows: [Comparison.Row] = []
-        for task in tasks { rows += try await self.rows(of: task, connection) }
+        for task in tasks {
+            rows += try await Comparison.rows(of: task, connection) { owner in
+                try read.map { try place(of: $0, in: owner) }
+            }
+        }
         var comparison = Comparison(rows, files: read)
         let isSorted = sort.map { comparison.sort(by: $0, isReversed: reverse) } ?? true
         switch output {
@@ -79,35 +83,6 @@ struct CompareCommand: AsyncParsableCommand {
         throw ClientFailure(
             "--sort: there is no column \(sort)\(read.isEmpty ? " without --read" : ""); there are "
                 + keys.prefix(30).listed(of: keys.count))
-    }
-
-    private func rows(of named: TaskView, _ connection: Connection) async throws -> [Comparison.Row]
-    {
-        var task = named
-        if let member = named.member { task = try await connection.task(member.array) }
-        var found: [UInt32?: (id: String, view: RowView)] = [:]
-        for earlier in named.array?.retryOf ?? []
-        where try await connection.task(ifKept: earlier) != nil {
-            for row in try await connection.rows(of: earlier) { found[row.index] = (earlier, row) }
-        }
-        for row in try await connection.rows(of: named.id) { found[row.index] = (task.id, row) }
-        let rows = found.values.sorted { $0.view.index ?? 0 < $1.view.index ?? 0 }
-        let paths = try read.map { try place(of: $0, in: task) }
-        let readings = try await ResultReader(
-            paths, of: task, rows: rows.map(\.view), BlobAPI(connection)
-        ).read()
-        let names = (try? task.spec?.checkedGrid())?.names ?? []
-        let labels = named.array == nil && named.member == nil ? task.labels ?? [] : []
-        return zip(rows, readings).map { row, readings in
-            let values =
-                zip(names, row.view.values ?? []).map { ($0, $1) }
-                + (row.view.entry.map { [("entry", $0)] } ?? [])
-                + labels.compactMap { $0.keyAndValue.map { ($0, $1) } }
-            return Comparison.Row(
-                task: task, id: row.id + (row.view.index.map { "_\($0)" } ?? ""), view: row.view,
-                values: values,
-                readings: readings)
-        }
     }
 
     /// Maps a `--read` path into the task's `/work`.
