@@ -65,7 +65,7 @@ final class SweepNumbers: Sendable {
             guard count > memberCountMax else { break }
             throw ClientFailure(
                 "the page reads the files of at most \(memberCountMax) members; run: client "
-                    + "compare \(CompactTaskTable.shortID(task.id)) --read \(Shell.quoted(file))")
+                    + "compare \(task.id) --read \(Shell.quoted(file))")
         }
         let rows = try await Comparison.rows(of: task, node) { _ in [path] }
         let comparison = Comparison(rows, files: [file])
