@@ -4,22 +4,22 @@ import { asAPIError, post } from "./api.js";
 import { h } from "./dom.js";
 import { redraw } from "./frame.js";
 import { refresh } from "./poll.js";
-import { link } from "./route.js";
 import { isAdmin, mayChange } from "./session.js";
-import { hasEnded, isUp } from "./states.js";
-import { capitalize, shorten, shortID } from "./text.js";
+import { isUp } from "./states.js";
+import { capitalize } from "./text.js";
 import { callout } from "./widgets.js";
 
 /**
  * @typedef {object} Action
  * @property {string} title
- * @property {{ content: import("./dom.js").Child, button: string }} [confirmation]
- * @property {(form: FormData) => Promise<string>} perform Returns what to tell the user.
+ * @property {{ content: () => import("./dom.js").Child, button: string, isDangerous?: boolean }} [confirmation]
+ *   Its content is `null` while it loads.
+ * @property {(form: FormData) => Promise<string | Effect[]>} perform Returns what to tell the user.
  */
 
 const NOTICE_MS = 8000;
 
-/** @type {{ action: Action, isBusy: boolean, error?: string } | null} */
+/** @type {{ action: Action, isBusy: boolean, error?: string, effects?: Effect[] } | null} */
 let current = null;
 let notice = "";
 let noticeTimer = 0;
@@ -39,7 +39,7 @@ export function announce(text) {
  * @param {string} text
  * @param {Action} action
  */
-function button(text, action) {
+export function button(text, action) {
   const onclick = () => {
     if (current?.isBusy) return announce(`Still waiting for the node: ${current.action.title}`);
     current = { action, isBusy: false };
@@ -54,11 +54,18 @@ async function perform(form) {
   if (!attempt || attempt.isBusy) return;
   Object.assign(attempt, { isBusy: true, error: undefined });
   redraw();
-  const error = await attempt.action.perform(form).then(announce, (cause) => {
+  try {
+    const outcome = await attempt.action.perform(form);
+    const effects = typeof outcome === "string" ? [{ in_effect: true, message: outcome }] : outcome;
+    // What is not in effect stays in the dialog until the user has seen it.
+    const isDone = effects.every(({ in_effect: isInEffect }) => isInEffect);
+    if (isDone) announce(effects.map(({ message }) => capitalize(message)).join(" "));
+    current = isDone ? null : { action: attempt.action, isBusy: false, effects };
+  } catch (cause) {
     const { isUnreachable, message } = asAPIError(cause);
-    return capitalize(isUnreachable ? `${message}; the change may or may not have been made` : message);
-  });
-  current = error ? { action: attempt.action, isBusy: false, error } : null;
+    const error = capitalize(isUnreachable ? `${message}; the change may or may not have been made` : message);
+    current = { action: attempt.action, isBusy: false, error };
+  }
   refresh();
   redraw();
 }
@@ -68,10 +75,11 @@ function dismiss() {
   redraw();
 }
 
-/** The dialog for a confirmation or an error, and the message after a success. */
+/** The dialog for a confirmation, a warning or an error, and the message after a success. */
 export function actionOverlays() {
-  const confirmation = current?.action.confirmation;
-  const isOpen = Boolean(confirmation || current?.error);
+  const confirmation = current?.effects ? undefined : current?.action.confirmation;
+  const content = confirmation?.content();
+  const isOpen = Boolean(confirmation || current?.error || current?.effects);
   // The browser restores the focus only if the dialog closes before its content is removed.
   if (!isOpen) document.querySelector("dialog")?.close();
   const onsubmit = (/** @type {SubmitEvent} */ event) => {
@@ -83,42 +91,16 @@ export function actionOverlays() {
     h("dialog", { after, oncancel: dismiss, "aria-labelledby": "dialog-title" },
       isOpen && current && h("form", { onsubmit },
         h("h2", { id: "dialog-title" }, current.action.title),
-        confirmation?.content,
+        content === null ? h("div.empty.loading", "Loading…") : content,
+        current.effects?.map((effect) => callout(effect.in_effect ? "good" : "warn", capitalize(effect.message))),
         current.error && callout("bad", current.error),
         h("div.controls",
           h("button", { type: "button", onclick: dismiss }, confirmation ? "Go back" : "Close"),
-          confirmation && h("button.danger", { "aria-disabled": current.isBusy && "true" },
-            current.isBusy ? "Waiting…" : confirmation.button)))),
+          confirmation && content && h("button", {
+            class: confirmation.isDangerous ? "danger" : "primary", "aria-disabled": current.isBusy && "true",
+          }, current.isBusy ? "Waiting…" : confirmation.button)))),
     h("div.notice", { role: "status" }, notice),
   ];
-}
-
-/**
- * A Cancel or Retry button, if permitted.
- * @param {Task} task
- */
-export function taskButton(task) {
-  if (!mayChange(task)) return null;
-  const kind = task.array ? "array" : "task";
-  const name = task.name && !task.member ? shorten(task.name, 60) : shortID(task.id);
-  if (hasEnded(task)) {
-    return task.state !== "complete" && button(task.array ? "Retry incomplete members" : "Retry", {
-      title: `Retry ${kind} ${name}`,
-      async perform() {
-        const reply = await post(`v1/tasks/${task.id}/retry`, {});
-        location.hash = link(`tasks/${reply.task.id}`);
-        return `Submitted again as ${shortID(reply.task.id)}. ${capitalize(reply.notice ?? "")}`;
-      },
-    });
-  }
-  const effect = task.array
-    ? "Running members are stopped, and no more start."
-    : "If it is running, it gets its stop signal and is killed after its grace period.";
-  return !task.member && !task.cancel_requested && button("Cancel", {
-    title: `Cancel ${kind} ${name}`,
-    confirmation: { content: h("p", effect), button: `Cancel ${kind}` },
-    perform: () => post(`v1/tasks/${task.id}/cancel`).then(() => `Canceling ${name}.`),
-  });
 }
 
 const DEADLINES = [
@@ -138,7 +120,7 @@ export function nodeButton(node) {
       perform: () => post(`v1/nodes/${node.id}/resume`).then(() => `Node ${node.name} accepts tasks again.`),
     });
   }
-  const content = [
+  const content = () => [
     h("p", "The node starts no new tasks until you resume it. A task that is moved starts again from its beginning."),
     h("label", "Running tasks",
       h("select", { name: "deadline" }, DEADLINES.map(([value, title]) => h("option", { value }, title)))),
@@ -146,7 +128,7 @@ export function nodeButton(node) {
   ];
   return button("Drain", {
     title: `Drain node ${node.name}`,
-    confirmation: { content, button: "Drain node" },
+    confirmation: { content, button: "Drain node", isDangerous: true },
     async perform(form) {
       const deadline = form.get("deadline");
       /** @type {DrainStatus} */

@@ -2,11 +2,12 @@
 
 import { h } from "./dom.js";
 import { poll } from "./poll.js";
+import { ownerSwitch } from "./session.js";
+import { sortedTable } from "./table.js";
 import { userLink } from "./task-table.js";
 import { bytes, number } from "./text.js";
-import { empty, heading, loaded, paged, remark, table, when } from "./widgets.js";
+import { empty, heading, loaded, remark, when } from "./widgets.js";
 
-const PAGE_SIZE = 50;
 const NODES_MAX = 8;
 
 /** @param {DataVersion} version */
@@ -17,23 +18,25 @@ function holders({ nodes }) {
 }
 
 /** @param {import("./route.js").Route} route */
-export function dataView(route) {
+export function dataView({ query: { submitter } }) {
   // Each request asks all nodes, so poll rarely.
   /** @type {import("./poll.js").Polled<DataVersion[]>} */
   const polled = poll("v1/data", 15_000);
-  return [heading("Data sets"), h("section.panel", loaded(polled, (versions) => {
-    if (versions.length === 0) return empty("No data sets yet. Add one:", "client data put NAME DIR");
-    const { shown, pager } = paged(versions, PAGE_SIZE, route);
-    return [table([
-      ["Data set", "", ({ name, version, state }) => [
+  return [heading("Data sets", ownerSwitch(submitter)), h("section.panel", loaded(polled, (all) => {
+    const versions = all.filter(({ owner }) => !submitter || owner === submitter);
+    if (versions.length === 0) {
+      return empty(`No data sets${submitter ? ` of ${submitter}` : ""} yet. Add one:`, "client data put NAME DIR");
+    }
+    return sortedTable([
+      ["Data set", "main", ({ name, version, state }) => [
         name, remark(state === "current" ? version : `${version}, ${state}`, "mono"),
-      ]],
-      ["Size", "short number", ({ tree }) => bytes(tree.size_bytes)],
-      ["Entries", "short number wide", ({ tree }) => number(tree.entries)],
-      ["Owner", "short wider", ({ owner }) => userLink(owner)],
-      ["Put", "short number wide", ({ created }) => when(created)],
-      ["Removed", "short number wide", (version) => version.kept_until && when(version.kept_until)],
-      ["Nodes", "long", holders],
-    ], shown, ({ name, version }) => `${name}@${version}`), pager];
+      ], ({ name }) => name],
+      ["Size", "short number", ({ tree }) => bytes(tree.size_bytes), ({ tree }) => tree.size_bytes],
+      ["Entries", "short number", ({ tree }) => number(tree.entries), ({ tree }) => tree.entries],
+      ["Owner", "short", ({ owner }) => userLink(owner), ({ owner }) => owner],
+      ["Put", "short number", ({ created }) => when(created), ({ created }) => created],
+      ["Removed", "short number", (version) => when(version.kept_until), (version) => version.kept_until],
+      ["Nodes", "long", holders, ({ nodes }) => nodes.length],
+    ], versions, ({ name, version }) => `${name}@${version}`);
   }))];
 }

@@ -8,8 +8,9 @@ import { isStale, poll } from "./poll.js";
 import { link } from "./route.js";
 import { mayRead } from "./session.js";
 import { badge } from "./states.js";
+import { table } from "./table.js";
 import { capitalize, number, shorten } from "./text.js";
-import { paged, panel, remark, runTime, table } from "./widgets.js";
+import { paged, panel, remark, runTime } from "./widgets.js";
 
 const PAGE_SIZE = 10;
 const LINES_MAX = 5;
@@ -40,6 +41,14 @@ function indexList(text) {
       (_, offset) => first + (Math.max(from - start, 0) + offset) * step));
   return { length, slice };
 }
+
+/**
+ * The IDs of an array's first failed members.
+ * @param {Task} task
+ * @param {number} count
+ */
+export const failedIDs = ({ id, array }, count) =>
+  (array?.failed_indices ? indexList(array.failed_indices).slice(0, count).map((index) => `${id}_${index}`) : []);
 
 /**
  * Reads the logs of these members, a few at a time, and drops all others.
@@ -99,7 +108,7 @@ export function failedMembers(task, route) {
   const summary = h("span.muted", `${number(indices.length)} of ${number(task.array.members)}`);
   return panel("Failed members", summary, h("div.failures", table([
     ["Member", "small", (index) => h("a", { href: link(`tasks/${idOf(index)}`) }, index)],
-    [mayRead(task) ? "Result and end of the log" : "Result", "wrap", (index) => {
+    [mayRead(task) ? "Result and end of the log" : "Result", "main", (index) => {
       const stream = tails.get(idOf(index));
       return [result(poll(`v1/tasks/${idOf(index)}`, 600_000)), stream && tail(stream)];
     }],

@@ -1,15 +1,19 @@
-// Lists and downloads the files that a task has left.
+// Lists, opens and downloads the files that a task has left.
 
 import { announce } from "./actions.js";
 import { asAPIError, hasToken, request } from "./api.js";
 import { h } from "./dom.js";
+import { fileView } from "./file-view.js";
 import { poll } from "./poll.js";
 import { linkHere, withQuery } from "./route.js";
 import { hasEnded } from "./states.js";
-import { bytes, shortID } from "./text.js";
-import { callout, empty, loaded, panel, step, table } from "./widgets.js";
+import { sortedTable } from "./table.js";
+import { bytes, number, shortID } from "./text.js";
+import { callout, empty, loaded, panel, step } from "./widgets.js";
 
 const PAGE_SIZE = 100;
+/** How many of a folder's entries are fetched and sorted together. */
+const ENTRIES_MAX = 1000;
 /** The largest download that passes through the page's memory. */
 const BUFFERED_SIZE_BYTES_MAX = 1 << 30;
 
@@ -53,7 +57,7 @@ async function save(path, name) {
  * @param {import("./route.js").Route} route
  * @param {Rank} [rank] The rank whose files are shown.
  */
-export function filesPanel(task, { query: { path = "", after } }, rank) {
+export function filesPanel(task, { query: { path = "", after, file } }, rank) {
   const { files, error, lost, kept } = (rank ?? task).outputs ?? {};
   const title = rank ? `Files of rank ${rank.rank}` : "Files";
   const rescue = kept && (kept.state === "kept"
@@ -71,25 +75,49 @@ export function filesPanel(task, { query: { path = "", after } }, rank) {
       : empty("Files appear here when the task ends. To copy them while it runs:", copy));
   }
   const tree = `v1/trees/${files.digest}`;
-  /** @type {import("./poll.js").Polled<{ entries: TreeEntry[], next?: string }>} */
-  const listing = poll(withQuery(`${tree}/entries`, { path, after, limit: PAGE_SIZE }), 600_000);
-  const folderLink = (/** @type {string} */ folder, /** @type {string} */ text) =>
-    h("a", { href: linkHere({ path: folder, after: null }) }, text);
-  const name = (/** @type {TreeEntry} */ entry) => {
-    if (entry.kind === "folder") return folderLink(entry.path, `${entry.name}/`);
-    if (entry.kind !== "file") return `${entry.name} → ${entry.target ?? ""}`;
-    return downloadLink(withQuery(`${tree}/file`, { path: entry.path }), entry.name, entry.name);
-  };
-  const folders = path.split("/").filter(Boolean);
+  const folders = (file ?? path).split("/").filter(Boolean);
+  const name = file && folders.pop();
   const trail = h("span.mono", folderLink("", "/work"),
-    folders.map((folder, index) => ["/", folderLink(folders.slice(0, index + 1).join("/"), folder)]));
-  return panel(title, [trail, h("span.muted", `${bytes(files.size_bytes)} in all`)],
-    loaded(listing, ({ entries, next }) => [
-      entries.length === 0 ? empty("This folder is empty.") : table([
-        ["Name", "mono", name],
-        ["Size", "number short", (entry) => (entry.kind === "file" ? bytes(entry.size_bytes ?? 0) : entry.kind)],
-      ], entries, (entry) => entry.path),
-      (next || after) && h("footer",
-        step("First", Boolean(after) && { after: null }), step("Next", Boolean(next) && { after: next })),
-    ]));
+    folders.map((folder, index) => ["/", folderLink(folders.slice(0, index + 1).join("/"), folder)]),
+    name && `/${name}`);
+  const total = h("span.muted", `${bytes(files.size_bytes)} in all`);
+  if (!name) return panel(title, [trail, total], list(tree, path, after));
+  const url = withQuery(`${tree}/file`, { path: file });
+  return panel(title, [trail, downloadLink(url, name, "Download", { class: "button" }), step("Close", { file: null })],
+    fileView(url));
+}
+
+/**
+ * @param {string} path
+ * @param {string} text
+ */
+const folderLink = (path, text) =>
+  h("a", { href: linkHere({ path, after: null, file: null, "file-page": null }) }, text);
+
+/** @param {TreeEntry} entry */
+function entryName({ kind, path, name, target }) {
+  if (kind === "folder") return folderLink(path, `${name}/`);
+  return kind === "file" ? h("a", { href: linkHere({ file: path }) }, name) : `${name} → ${target ?? ""}`;
+}
+
+/**
+ * @param {string} tree The tree's address.
+ * @param {string} path
+ * @param {string | undefined} after
+ */
+function list(tree, path, after) {
+  /** @type {import("./poll.js").Polled<{ entries: TreeEntry[], next?: string }>} */
+  const listing = poll(withQuery(`${tree}/entries`, { path, after, limit: ENTRIES_MAX }), 600_000);
+  return loaded(listing, ({ entries, next }) => [
+    entries.length === 0 ? empty("This folder is empty.") : sortedTable([
+      ["Name", "mono", entryName, ({ name }) => name],
+      ["Size", "small number", ({ kind, size_bytes: size = 0 }) => (kind === "file" ? bytes(size) : kind),
+        ({ kind, size_bytes: size }) => kind === "file" && size],
+      ["Action", "action", ({ kind, path: own, name }) => kind === "file" &&
+        downloadLink(withQuery(`${tree}/file`, { path: own }), name, "Download", { "aria-label": `Download ${name}` })],
+    ], entries, (entry) => entry.path, { pageSize: PAGE_SIZE, prefix: "file-" }),
+    (next || after) && h("footer", h("span", `This covers ${number(entries.length)} of the folder's entries.`),
+      step("First ones", Boolean(after) && { after: null, "file-page": null }),
+      step("Next ones", Boolean(next) && { after: next, "file-page": null })),
+  ]);
 }

@@ -2,8 +2,9 @@
 
 import { h } from "./dom.js";
 import { link } from "./route.js";
+import { sortedTable } from "./table.js";
 import { bytes } from "./text.js";
-import { meter, panel, remark, table, taskLink } from "./widgets.js";
+import { meter, panel, remark, taskLink } from "./widgets.js";
 
 /** @typedef {Card & { node: ClusterNode }} Row */
 
@@ -23,20 +24,22 @@ const gauge = (value, total, words) => (value === undefined || !total
  */
 export function gpuPanel(nodes) {
   const rows = nodes.flatMap((node) => (node.gpus ?? []).map((gpu) => ({ ...gpu, node })));
-  /** @type {import("./widgets.js").Column<Row>[]} */
+  /** @type {import("./table.js").Column<Row>[]} */
   const columns = [
-    ["GPU", "wrap", ({ node, name, model }) =>
-      [h("a", { href: link(`nodes/${node.id}`) }, node.name), ` GPU ${name}`, remark(model)]],
-    ["Memory", "resource wide", ({ used, memory }) => (used === undefined && memory
+    ["GPU", "main", ({ node, name, model }) =>
+      [h("a", { href: link(`nodes/${node.id}`) }, node.name), ` GPU ${name}`, remark(model)],
+    ({ node, name }) => `${node.name} ${name}`],
+    ["Memory", "resource", ({ used, memory }) => (used === undefined && memory
       ? h("span.muted", `– of ${bytes(memory)}`)
-      : gauge(used, memory, (part, whole) => `${bytes(part)} of ${bytes(whole)}`))],
-    ["Use", "resource", ({ percent }) => gauge(percent, 100, (value) => `${value}%`)],
-    ["Used by", "wrap", ({ task, outside, busy }) => [
+      : gauge(used, memory, (part, whole) => `${bytes(part)} of ${bytes(whole)}`)), ({ used }) => used],
+    ["Use", "resource", ({ percent }) => gauge(percent, 100, (value) => `${value}%`), ({ percent }) => percent],
+    ["Used by", "", ({ task, outside, busy }) => [
       task ? taskLink(task) : busy ? "other programs" : h("span.muted", "free"),
       outside && h("div.muted", outside),
-    ]],
+    ], ({ task, busy }) => Number(Boolean(task) || busy)],
   ];
-  return rows.length > 0 && panel("GPUs", null, table(columns, rows, ({ node, name }) => `${node.id} ${name}`));
+  return rows.length > 0 && panel("GPUs", null,
+    sortedTable(columns, rows, ({ node, name }) => `${node.id} ${name}`, { prefix: "gpu-" }));
 }
 
 /**

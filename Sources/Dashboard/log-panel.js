@@ -100,7 +100,8 @@ export function logPanel(task, route, rank) {
     isPaused && (isFollowing || log.isBehind)
       ? h("button", { type: "button", onclick: follow }, "Follow")
       : isFollowing && !stream.error && !isStale() && h("span.muted", "Following"),
-    rank !== undefined && h("span.controls", h("span", `Rank ${rank}`), step("All ranks", { rank: null, path: null })),
+    rank !== undefined && h("span.controls", h("span", `Rank ${rank}`),
+      step("All ranks", { rank: null, path: null, file: null })),
     chooser,
     downloadLink(withQuery(`v1/tasks/${task.id}/logs`, { attempt, rank }),
       `${shortID(task.id)}${attempt === undefined ? "" : `-attempt-${attempt}`}.log`, "Download", { class: "button" }),

@@ -5,6 +5,7 @@ import { authenticationError, hasToken, setToken } from "./api.js";
 import { dataView } from "./data-view.js";
 import { h, render } from "./dom.js";
 import { releaseTails } from "./failed-members.js";
+import { releaseFile } from "./file-view.js";
 import { onRedraw, redraw } from "./frame.js";
 import { releaseLog } from "./log-panel.js";
 import { nodesView, nodeView } from "./nodes-view.js";
@@ -12,7 +13,7 @@ import { overviewView } from "./overview-view.js";
 import { poll, pollWhatIsUsed, setStale } from "./poll.js";
 import { currentRoute, link } from "./route.js";
 import { schedulesView, scheduleView } from "./schedules-view.js";
-import { access, signIn } from "./session.js";
+import { access, isServedByClient, signIn } from "./session.js";
 import { badge } from "./states.js";
 import { taskView } from "./task-view.js";
 import { tasksView } from "./tasks-view.js";
@@ -64,7 +65,7 @@ const topBar = (route, status) => h("header.top",
 
 /** @param {import("./poll.js").Polled<Health>} health */
 function staleWarning({ error, updated }) {
-  const isClientGone = error?.status === 0 && error.code !== "timeout" && location.protocol !== "https:";
+  const isClientGone = error?.status === 0 && error.code !== "timeout" && isServedByClient;
   const advice = isClientGone ? " Check that 'client dashboard' still runs." : "";
   return h("div.stale-warning", { role: "alert" }, error && callout("warn",
     h("strong", updated ? `This data is stale: last updated at ${clock(updated)}. ` : "No data. "),
@@ -109,6 +110,7 @@ function draw() {
   pollWhatIsUsed(() => render(root, page(route)));
   releaseLog();
   releaseTails();
+  releaseFile();
 
   const title = root.querySelector("h1")?.firstChild?.textContent;
   const fullTitle = title ? `${title} · Magpie` : "Magpie";

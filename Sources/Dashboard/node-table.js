@@ -5,8 +5,9 @@ import { h } from "./dom.js";
 import { link } from "./route.js";
 import { isAdmin } from "./session.js";
 import { badge, isMember, isUp, nodeState } from "./states.js";
+import { sortedTable, table } from "./table.js";
 import { bytes, number } from "./text.js";
-import { meter, remark, table } from "./widgets.js";
+import { meter, remark } from "./widgets.js";
 
 /** @param {ClusterNode} node */
 export const lockRole = (node) => (node.leader ? "leader" : node.voter ? "voter" : "");
@@ -54,24 +55,29 @@ export const gaugeKey = () => h("span.key", meter(1), "reserved", meter(0, 1), "
 /**
  * A table of nodes, with versions only if they differ.
  * @param {ClusterNode[]} nodes
- * @param {ClusterNode[]} all the whole cluster, if only some of it is listed
+ * @param {ClusterNode[]} all The whole cluster.
+ * @param {number} [pageSize] Makes the table sortable.
  */
-export function nodeTable(nodes, all = nodes) {
+export function nodeTable(nodes, all, pageSize) {
   const isMixed = new Set(all.filter(isMember).map((node) => node.version)).size > 1;
-  /** @type {(import("./widgets.js").Column<ClusterNode> | false)[]} */
+  const reserved = (/** @type {keyof Amount} */ resource) => (/** @type {ClusterNode} */ node) =>
+    isUp(node) && node.reserved && node.reserved[resource] / node[resource];
+  /** @type {(import("./table.js").Column<ClusterNode> | false)[]} */
   const columns = [
-    ["Node", "", (node) => [
+    ["Node", "main", (node) => [
       h("a", { href: link(`nodes/${node.id}`) }, node.name),
       remark(nodeRemark(node) || node.labels.join(" ")),
-    ]],
-    ["State", "state", (node) => badge(nodeState(node))],
-    ["Lock", "small muted wide", lockRole],
-    ["Tasks", "small number wide", (node) => number(node.running)],
-    ["Cores", "resource", (node) => gauge(node, "cpus")],
-    ["Memory", "resource wide", (node) => gauge(node, "memory")],
-    isMixed && ["Version", "small muted", (node) => node.version],
-    nodes.some(countedResources) && ["Other", "short wider", countedResources],
-    isAdmin() && ["Action", "action wide", nodeButton],
+    ], (node) => node.name],
+    ["State", "state", (node) => badge(nodeState(node)), nodeState],
+    ["Lock", "small muted", lockRole, lockRole],
+    ["Tasks", "small number", (node) => number(node.running), (node) => node.running],
+    ["Cores", "resource", (node) => gauge(node, "cpus"), reserved("cpus")],
+    ["Memory", "resource", (node) => gauge(node, "memory"), reserved("memory")],
+    isMixed && ["Version", "small muted", (node) => node.version, (node) => node.version],
+    nodes.some(countedResources) && ["Other", "short", countedResources, countedResources],
+    isAdmin() && ["Action", "action", nodeButton],
   ];
-  return h("div.node-list", table(columns.flatMap((column) => (column ? [column] : [])), nodes, (node) => node.id));
+  const shown = columns.flatMap((column) => (column ? [column] : []));
+  const keyOf = (/** @type {ClusterNode} */ node) => node.id;
+  return h("div.node-list", pageSize ? sortedTable(shown, nodes, keyOf, { pageSize }) : table(shown, nodes, keyOf));
 }

@@ -7,12 +7,12 @@ import { byAttention, countedResources, gauge, gaugeKey, lockRole, nodeRemark, n
 import { poll } from "./poll.js";
 import { link, withQuery } from "./route.js";
 import { badge, nodeState } from "./states.js";
-import { taskTable } from "./task-table.js";
+import { SORTED_MAX, sortedTasks } from "./task-table.js";
 import { capitalize, plural } from "./text.js";
 import { timelineChart } from "./timeline-chart.js";
 import { nodeUsePanel } from "./use-chart.js";
 import {
-  callout, empty, facts, fullTime, heading, labelLinks, loaded, paged, panel, rangeChoices, rangeOf, searchField, when,
+  callout, empty, facts, fullTime, heading, labelLinks, loaded, panel, rangeChoices, rangeOf, searchField, when,
 } from "./widgets.js";
 
 const PAGE_SIZE = 50;
@@ -44,13 +44,12 @@ export function nodesView(route) {
   const polled = poll("v1/overview");
   const matches = matchingNodes(polled.data?.nodes ?? [], route.query.search);
   // Sort by urgency only if the rows span several pages.
-  const { shown, pager } = paged(matches.length > PAGE_SIZE ? byAttention(matches) : matches, PAGE_SIZE, route);
+  const shown = matches.length > PAGE_SIZE ? byAttention(matches) : matches;
   return [
     heading("Nodes", gaugeKey()),
     h("div.toolbar", searchField("Search name, state or label", route.query.search)),
     h("section.panel", loaded(polled, ({ nodes }) => [
-      shown.length > 0 ? nodeTable(shown, nodes) : empty("No node matches. Change the search."),
-      pager,
+      shown.length > 0 ? nodeTable(shown, nodes, PAGE_SIZE) : empty("No node matches. Change the search."),
       nodes.length === 1 &&
         empty("To add a machine, get a token from 'daemon token' and run there:", `daemon join ${nodes[0].address}`),
     ])),
@@ -70,7 +69,7 @@ export function nodeView(route) {
     const timeline = poll(withQuery("v1/timeline", { since: range, node: node.name }), 2000);
     /** @type {import("./poll.js").Polled<Task[]>} */
     const running = poll(withQuery("v1/tasks", {
-      limit: PAGE_SIZE, order: "newest", stale: "true", state: ["claimed", "running"], node: node.name,
+      limit: SORTED_MAX, order: "newest", stale: "true", state: ["claimed", "running"], node: node.name,
     }), 2000);
     return [
       heading([h("span.title", node.name), badge(nodeState(node))], nodeButton(node)),
@@ -80,8 +79,9 @@ export function nodeView(route) {
       nodeUsePanel(node, route),
       panel("Timeline", rangeChoices(range), loaded(timeline, (data) => timelineChart(data, [node], 280))),
       panel("Running tasks", h("a", { href: link("tasks", { node: node.name }) }, "All tasks of this node"),
-        loaded(running, (tasks) =>
-          (tasks.length > 0 ? taskTable(tasks, { node: node.name }) : empty("Nothing is running here.")))),
+        loaded(running, (tasks) => (tasks.length > 0
+          ? sortedTasks(tasks, running.headers, { node: node.name, prefix: "task-" })
+          : empty("Nothing is running here.")))),
     ];
   });
 }

@@ -1,12 +1,12 @@
 // The first view: whether all is well, and what the cluster is doing.
 
-import { attentionPanel } from "./attention.js";
+import { attentionPanels, tally, tallyText } from "./attention.js";
 import { h } from "./dom.js";
 import { byAttention, gaugeKey, nodeTable } from "./node-table.js";
 import { poll } from "./poll.js";
 import { queueChart } from "./queue-chart.js";
 import { link } from "./route.js";
-import { badge, failedCount, icon, isMember, isUp, look, nodeState } from "./states.js";
+import { badge, icon, isMember, isUp, look, nodeState } from "./states.js";
 import { bytes, capitalize, number, percent, plural } from "./text.js";
 import { timelineChart } from "./timeline-chart.js";
 import { nodesOfTimeline } from "./timeline-view.js";
@@ -30,15 +30,15 @@ export function overviewView(route) {
     loaded(poll("v1/health"), healthPanel),
     loaded(overview, (data) => [
       tiles(data),
-      attentionPanel(data),
+      attentionPanels(data),
       h("div.columns.even",
         panel("Queue", rangeChoices(range), queueChart(range)),
         panel("Shares", more(link("users"), "All users"),
-          loaded(shares, (rows) => shareTable(rows.slice(0, USER_ROWS_MAX), false)))),
+          loaded(shares, (rows) => shareTable(rows.slice(0, USER_ROWS_MAX))))),
       data.nodes.filter(isMember).length > NODE_ROWS_MAX
         ? panel("Nodes", more(link("nodes"), "All nodes"), nodeGrid(data.nodes.filter(isMember)))
         : [
-          panel("Nodes", gaugeKey(), nodeTable(membersFirst(data.nodes))),
+          panel("Nodes", gaugeKey(), nodeTable(membersFirst(data.nodes), data.nodes)),
           panel("Timeline", more(link("timeline", { range }), "Full timeline"), smallTimeline(data.nodes, range)),
         ],
     ]),
@@ -81,7 +81,8 @@ const tile = (title, href, figure, ...rest) =>
   h("a.panel.tile", { href }, h("span.muted", title), h("strong", figure), rest);
 
 /** @param {Overview} overview */
-function tiles({ nodes, tasks, members: arrayMembers, queued, running }) {
+function tiles(overview) {
+  const { nodes } = overview;
   const members = nodes.filter(isMember);
   const workers = nodes.filter((node) => isUp(node) && (node.eligible || node.running > 0));
   const note = (/** @type {string} */ text) => h("span.note", text);
@@ -94,17 +95,17 @@ function tiles({ nodes, tasks, members: arrayMembers, queued, running }) {
     return tile(title, link("nodes"), total ? percent(reserved / total) : "–",
       meter(reserved / total, used), note(`${format(reserved)} of ${format(total)}`));
   };
-  const [failed, failedMembers] = [tasks, arrayMembers].map(failedCount);
-  const claimed = (tasks.claimed ?? 0) + (arrayMembers.claimed ?? 0);
+  const stateTile = (/** @type {string} */ group, /** @type {string} */ more = "") => {
+    const counts = tally(overview, group);
+    return tile(capitalize(group), link("tasks", { state: group }), number(counts.tasks + counts.members),
+      note(tallyText(counts) + more));
+  };
+  const claimed = (overview.tasks.claimed ?? 0) + (overview.members.claimed ?? 0);
   const alive = members.filter((node) => node.state === "alive").length;
   return h("div.tiles",
-    tile("Running", link("tasks", { state: "running" }), number(running),
-      note(claimed > 0 ? `${number(claimed)} of them not started` : "tasks and members")),
-    tile("Queued", link("tasks", { state: "queued" }), number(queued), note("tasks and members")),
-    tile("Failed", link("tasks", { state: "failed" }), number(failed + failedMembers),
-      note(failedMembers > 0
-        ? `${plural(failed, "task")} + ${plural(failedMembers, "member")}`
-        : `tasks; ${number(tasks.complete ?? 0)} complete`)),
+    stateTile("running", claimed > 0 ? `; ${number(claimed)} not started` : ""),
+    stateTile("queued"),
+    stateTile("failed", `; ${number(overview.tasks.complete ?? 0)} complete`),
     tile("Nodes alive", link("nodes"), `${alive} of ${members.length}`,
       note(`${members.filter((node) => node.state === "alive" && node.eligible).length} accepting tasks`)),
     resourceTile("Cores reserved", "cpus", number),

@@ -11,7 +11,10 @@ import { redraw } from "./frame.js";
  * @template T
  * @typedef {{ data?: T, headers?: Headers, error?: APIError, updated?: number }} Polled
  */
-/** @typedef {{ result: Polled<any>, everyMs: number, due: number, abort: AbortController | null }} Source */
+/**
+ * @typedef {{ result: Polled<any>, everyMs: number, timeoutMs: number, due: number, abort: AbortController | null }}
+ *   Source
+ */
 
 /** A node that takes longer counts as unreachable. */
 const TIMEOUT_MS = 10_000;
@@ -46,11 +49,13 @@ export function setStale(value) {
  * Returns the last reply from a URL, and keeps polling it.
  * @param {string} path
  * @param {number} everyMs
- * @param {number} delayMs The delay of the first request, as for debouncing a search.
+ * @param {object} options
+ * @param {number} [options.delayMs] The delay of the first request, as for debouncing a search.
+ * @param {number} [options.timeoutMs] How long an answer may take.
  * @returns {Polled<any>}
  */
-export function poll(path, everyMs = 1000, delayMs = 0) {
-  const source = sources.get(path) ?? { result: {}, everyMs, due: performance.now() + delayMs, abort: null };
+export function poll(path, everyMs = 1000, { delayMs = 0, timeoutMs = TIMEOUT_MS } = {}) {
+  const source = sources.get(path) ?? { result: {}, everyMs, timeoutMs, due: performance.now() + delayMs, abort: null };
   sources.delete(path);
   sources.set(path, source);
   if (everyMs < source.everyMs && source.result.data) source.due = Math.min(source.due, nextDue(everyMs));
@@ -99,8 +104,10 @@ const nextDue = (waitMs) => Math.round((performance.now() + waitMs) / 1000) * 10
  */
 async function load(path, source) {
   const abort = new AbortController();
-  const timer = setTimeout(() => abort.abort(), TIMEOUT_MS);
+  const timer = setTimeout(() => abort.abort(), source.timeoutMs);
   const began = performance.now();
+  // A task may end during the request, and be polled more rarely from then on. This answer would miss its end.
+  const { everyMs } = source;
   source.abort = abort;
   try {
     const response = await request(path, { signal: abort.signal });
@@ -110,10 +117,10 @@ async function load(path, source) {
     if (offset > clockOffset || offset < clockOffset - TIMEOUT_MS) clockOffset = offset;
     source.result = { data, headers: response.headers, updated: Date.now() };
     // Wait at least as long as the request took, to spare a slow node.
-    source.due = nextDue(Math.max(source.everyMs, performance.now() - began));
+    source.due = nextDue(Math.max(Math.min(everyMs, source.everyMs), performance.now() - began));
   } catch (error) {
     if (abort.signal.reason !== "unused") {
-      const timeout = new APIError(0, "timeout", `the node did not answer within ${TIMEOUT_MS / 1000} seconds`);
+      const timeout = new APIError(0, "timeout", `the node did not answer within ${source.timeoutMs / 1000} seconds`);
       source.result = { ...source.result, error: abort.signal.aborted ? timeout : asAPIError(error) };
       source.due = nextDue(RETRY_MS);
     }

@@ -4,40 +4,39 @@ import { scheduleButton } from "./actions.js";
 import { h } from "./dom.js";
 import { poll } from "./poll.js";
 import { link } from "./route.js";
+import { ownerSwitch } from "./session.js";
 import { badge } from "./states.js";
+import { sortedTable } from "./table.js";
 import { userLink } from "./task-table.js";
 import { capitalize, commandLine, number, shorten } from "./text.js";
-import {
-  callout, empty, facts, fullTime, heading, loaded, paged, panel, remark, runTime, table, when,
-} from "./widgets.js";
-
-const PAGE_SIZE = 50;
+import { callout, empty, facts, fullTime, heading, loaded, panel, remark, runMs, runTime, when } from "./widgets.js";
 
 /** @param {Run} run */
 const runBadge = ({ state = "unknown", skipped = 0 }) =>
   badge(state, skipped > 1 ? `${number(skipped)} skipped` : state);
 
 /** @param {import("./route.js").Route} route */
-export function schedulesView(route) {
+export function schedulesView({ query: { submitter } }) {
   /** @type {import("./poll.js").Polled<Schedule[]>} */
   const polled = poll("v1/schedules", 2000);
-  return [heading("Schedules"), h("section.panel", loaded(polled, (schedules) => {
+  return [heading("Schedules", ownerSwitch(submitter)), h("section.panel", loaded(polled, (all) => {
+    const schedules = all.filter((schedule) => !submitter || schedule.submitter === submitter);
     if (schedules.length === 0) {
-      return empty("No schedules yet. Add one:", "client schedule add backup --cron '30 2 * * *' ./backup.sh");
+      return empty(`No schedules${submitter ? ` of ${submitter}` : ""} yet. Add one:`,
+        "client schedule add backup --cron '30 2 * * *' ./backup.sh");
     }
-    const { shown, pager } = paged(schedules, PAGE_SIZE, route);
-    return [table([
-      ["State", "state", (schedule) => badge(schedule.state)],
-      ["Schedule", "", ({ id, name, waits_for: waitsFor, command }) => [
+    return sortedTable([
+      ["State", "state", ({ state }) => badge(state), ({ state }) => state],
+      ["Schedule", "main", ({ id, name, waits_for: waitsFor, command }) => [
         h("a", { href: link(`schedules/${id}`) }, name),
-        waitsFor ? remark(waitsFor) : remark(shorten(commandLine(command), 200), "mono"),
-      ]],
-      ["When", "long wide", (schedule) => [h("span.mono", schedule.cron), remark(schedule.time_zone)]],
-      ["User", "short wider", (schedule) => userLink(schedule.submitter)],
-      ["Last run", "state wide", (schedule) => schedule.last_run && runBadge(schedule.last_run)],
-      ["Next run", "short number", (schedule) => when(schedule.next_run)],
-      ["Action", "action wide", scheduleButton],
-    ], shown, (schedule) => schedule.id), pager];
+        waitsFor ? remark(waitsFor) : remark(shorten(commandLine(command), 100), "mono"),
+      ], ({ name }) => name],
+      ["When", "long", (schedule) => [h("span.mono", schedule.cron), remark(schedule.time_zone)]],
+      ["User", "short", (schedule) => userLink(schedule.submitter), (schedule) => schedule.submitter],
+      ["Last run", "id", ({ last_run: run }) => run && runBadge(run), ({ last_run: run }) => run?.state],
+      ["Next run", "short number", (schedule) => when(schedule.next_run), (schedule) => schedule.next_run],
+      ["Action", "action", scheduleButton],
+    ], schedules, (schedule) => schedule.id);
   }))];
 }
 
@@ -50,7 +49,7 @@ export function scheduleView(route) {
     schedule.waits_for && callout("warn", capitalize(schedule.waits_for)),
     h("div.columns",
       h("div.stack",
-        panel("Runs", null, loaded(poll(`v1/schedules/${schedule.id}/runs`, 2000), (runs) => runTable(runs, route)))),
+        panel("Runs", null, loaded(poll(`v1/schedules/${schedule.id}/runs`, 2000), runTable))),
       panel("Details", null, facts([
         ["Command", h("code.block", { tabindex: 0 }, shorten(commandLine(schedule.command), 20_000))],
         ["Cron", h("span.mono", schedule.cron)],
@@ -63,20 +62,16 @@ export function scheduleView(route) {
   ]);
 }
 
-/**
- * @param {Run[]} runs Oldest first.
- * @param {import("./route.js").Route} route
- */
-function runTable(runs, route) {
+/** @param {Run[]} runs Oldest first. */
+function runTable(runs) {
   if (runs.length === 0) return empty("No run has been due yet.");
-  const { shown, pager } = paged([...runs].reverse(), PAGE_SIZE, route);
-  return [table([
-    ["State", "state", runBadge],
-    ["Due", "", ({ due, task, manual }) => [
+  return sortedTable([
+    ["State", "id bare", runBadge, ({ state }) => state],
+    ["Due", "main", ({ due, task, manual }) => [
       task ? h("a", { href: link(`tasks/${task.id}`) }, fullTime(due ?? task.submitted)) : fullTime(due),
       remark([manual && "started by hand", task?.reason].filter(Boolean).join("; ")),
-    ]],
-    ["Node", "short wide", ({ task }) => task?.node],
-    ["Run time", "short number wide", ({ task }) => task && runTime(task)],
-  ], shown, (run) => run.task?.id ?? `${run.due}`), pager];
+    ], ({ due, task }) => due ?? task?.submitted],
+    ["Node", "short", ({ task }) => task?.node, ({ task }) => task?.node],
+    ["Run time", "short number", ({ task }) => task && runTime(task), ({ task }) => task && runMs(task)],
+  ], [...runs].reverse(), (run) => run.task?.id ?? `${run.due}`);
 }

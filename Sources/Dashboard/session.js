@@ -4,7 +4,10 @@ import { hasToken, setToken } from "./api.js";
 import { h } from "./dom.js";
 import { poll } from "./poll.js";
 import { capitalize } from "./text.js";
-import { callout } from "./widgets.js";
+import { callout, choices } from "./widgets.js";
+
+/** Only HTTPS takes tokens. Over HTTP, the page is served by `client dashboard`. */
+export const isServedByClient = location.protocol !== "https:";
 
 /** @returns {import("./poll.js").Polled<Access>} */
 export const access = () => poll("v1/access", 30_000);
@@ -28,12 +31,21 @@ export function mayChange({ submitter }) {
 export const mayRead = (task) => access().data?.role === "read" || mayChange(task);
 
 /**
+ * The switch between everyone's items and the caller's own, which sets the parameter `submitter`.
+ * @param {string | undefined} submitter
+ */
+export function ownerSwitch(submitter = "") {
+  const name = access().data?.name;
+  return name && choices("Owner", [["", "Everyone"], [name, "Mine"]], submitter,
+    (value) => ({ submitter: value, before: null, page: null }));
+}
+
+/**
  * The sign-in instructions.
  * @param {import("./api.js").APIError} error
  */
 export function signIn(error) {
-  // Only HTTPS takes tokens. Over HTTP, the page is served by `client dashboard`.
-  if (location.protocol !== "https:") {
+  if (isServedByClient) {
     return h("section.panel.sign-in",
       h("h1", "This session has ended"),
       h("p", capitalize(error.message)),

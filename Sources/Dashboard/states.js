@@ -26,7 +26,7 @@ const LOOKS = {
   waiting: ["idle", "ring"], ready: ["idle", "ring"], [NOT_STARTED]: ["idle", "ring"],
   alive: ["good", "tick"], suspect: ["warn", "alert"], dead: ["bad", "cross"],
   draining: ["warn", "down"], drained: ["idle", "pause"],
-  active: ["good", "tick"], paused: ["idle", "pause"],
+  active: ["good", "tick"], paused: ["idle", "pause"], held: ["warn", "pause"],
   healthy: ["good", "tick"], unhealthy: ["bad", "cross"], stale: ["warn", "alert"],
 };
 
@@ -36,8 +36,27 @@ export const TASK_STATES = ["complete", "failed", "lost", "canceled", "running",
 /** @param {{ state: string }} task */
 export const hasEnded = ({ state }) => ["complete", "failed", "lost", "canceled"].includes(state);
 
-/** @param {Counts} counts */
-export const failedCount = (counts) => (counts.failed ?? 0) + (counts.lost ?? 0);
+/** @param {Task} task */
+export const hasTimedOut = ({ causes }) => causes?.includes("timed_out");
+
+/** @type {Record<string, string[]>} The states that are counted and listed together. */
+export const STATE_GROUPS = {
+  queued: ["queued"], running: ["claimed", "running"], complete: ["complete"], failed: ["failed", "lost"],
+  canceled: ["canceled"],
+};
+
+/**
+ * @param {Counts} counts
+ * @param {string} group
+ */
+export const countIn = (counts, group) => STATE_GROUPS[group].reduce((sum, state) => sum + (counts[state] ?? 0), 0);
+
+/**
+ * The seconds that a task may run. Its spec keeps the limit that it was submitted with.
+ * @param {Task} task
+ */
+export const timeLimit = ({ timeout_seconds: seconds, changes, spec }) =>
+  seconds ?? (changes?.some(({ option }) => option === "timeout") ? undefined : spec?.timeout_seconds);
 
 /** @param {string} state */
 export function look(state) {

@@ -1,6 +1,5 @@
 // One task, array or member of an array.
 
-import { taskButton } from "./actions.js";
 import { h } from "./dom.js";
 import { failedMembers } from "./failed-members.js";
 import { filesPanel } from "./files.js";
@@ -9,14 +8,17 @@ import { logPanel } from "./log-panel.js";
 import { memberMap } from "./member-map.js";
 import { memberTable } from "./member-table.js";
 import { poll } from "./poll.js";
+import { retriesOf, retryLinks } from "./retries.js";
 import { link, linkHere } from "./route.js";
 import { mayRead } from "./session.js";
-import { badge, hasEnded, NOT_STARTED } from "./states.js";
+import { badge, hasEnded, NOT_STARTED, timeLimit } from "./states.js";
+import { table } from "./table.js";
+import { taskButtons } from "./task-actions.js";
 import { taskBadge, userLink } from "./task-table.js";
-import { bytes, capitalize, commandLine, duration, number, plural, shorten, shortID } from "./text.js";
+import { bytes, capitalize, commandLine, duration, jobNumber, number, plural, shorten, shortID } from "./text.js";
 import { taskUsePanel } from "./use-chart.js";
 import {
-  callout, empty, facts, fullTime, heading, labelLinks, loaded, panel, remark, runTime, table, taskLink, when,
+  callout, empty, facts, fullTime, heading, labelLinks, loaded, panel, remark, runMs, runTime, taskLink, when,
 } from "./widgets.js";
 
 /** How many rows of attempts, parents and the like are shown. */
@@ -36,18 +38,18 @@ export function taskView(route) {
       ? [taskUsePanel(task, route), logPanel(task, route, rank?.rank),
         task.state !== "queued" && filesPanel(task, route, rank ?? task.ranks?.[0])]
       : panel("Log and files", null, empty("Your role shows the log, use and files of your own tasks only.")));
+    const retries = retriesOf(task);
+    const why = isWaiting(task) && whyPanel(task);
+    const past = [changesPanel(task), checkpointsPanel(task), attemptsPanel(task), parentsPanel(task)];
     return [
-      heading([h("span.title", name), taskBadge(task)], taskButton(task)),
+      heading([h("span.title", name), taskBadge(task)], taskButtons(task)),
       explanations(task),
-      h("div.columns",
-        h("div.stack",
-          task.array && memberMap(task, route),
-          memberTable(task, route),
-          ranksPanel(task),
-          isWaiting(task) && whyPanel(task),
-          task.array ? failedMembers(task, route) : output(),
-          checkpointsPanel(task), attemptsPanel(task), parentsPanel(task)),
-        panel("Details", null, details(task))),
+      // An array's table needs the whole width.
+      task.array
+        ? [retryLinks(task, retries), memberMap(task, route), memberTable(task, retries.at(-1) ?? task, route), why,
+          failedMembers(task, route), past, panel("Details", null, h("div.across", details(task)))]
+        : h("div.columns", h("div.stack", ranksPanel(task), why, output(), past),
+          panel("Details", null, details(task))),
     ];
   });
 }
@@ -65,9 +67,12 @@ function explanations(task) {
   const { waiting, array } = task;
   const waitsFor = waiting?.reason ?? task.waits_for;
   const left = waiting?.seconds_left;
+  const cancel = task.changes?.find(({ option }) => option === "cancel");
   return [
+    cancel && callout("idle", `Canceled by ${cancel.by}, `, when(cancel.time), "."),
     waitsFor && callout("busy",
       h("strong", "Waiting: "), waitsFor, left ? ` (about ${duration(Math.ceil(left) * 1000)} left)` : "",
+      waiting?.latest_start && h("div", `Starts by ${fullTime(waiting.latest_start)} at the latest.`),
       waiting?.remedy && h("div", capitalize(waiting.remedy))),
     task.reason && task.reason !== waitsFor &&
       callout(task.state === "failed" ? "bad" : "idle", capitalize(task.reason)),
@@ -93,7 +98,7 @@ function whyPanel(task) {
       all.slice(0, 5).join(", ") + (all.length > 5 ? ` and ${all.length - 5} more` : "");
     const ahead = answers[0]?.ahead;
     return [
-      table([["Nodes", "long wrap", ([, all]) => names(all)], ["Reason", "wrap", ([reason]) => reason]],
+      table([["Nodes", "", ([, all]) => names(all)], ["Reason", "main", ([reason]) => reason]],
         [...nodes].sort(([, a], [, b]) => a[0].localeCompare(b[0])), ([reason]) => reason),
       ahead && h("p.caption", `Ahead of this task: ${ahead}`),
     ];
@@ -116,13 +121,13 @@ function ranksPanel(task) {
   return placed > 0 && panel("Ranks", h("span.muted", `${placed} of ${plural(ranks.length, "node")}`), table([
     ["#", "tiny muted", ({ rank, node }) => (node && mayRead(task)
       ? h("a", {
-        href: linkHere({ rank, path: null, after: null }), title: `Show the log and files of rank ${rank}`,
+        href: linkHere({ rank, path: null, after: null, file: null }), title: `Show the log and files of rank ${rank}`,
         onclick: showLog,
       }, rank)
       : rank)],
     ["State", "state", ({ state }) => badge(state)],
     ["Node", "short", ({ node }) => node],
-    ["Result", "wrap", result],
+    ["Result", "main", result],
   ], ranks, ({ rank }) => String(rank)));
 }
 
@@ -142,9 +147,9 @@ function checkpointsPanel(task) {
     : `client cp --from ${name} ${id}: checkpoint-${name}/`);
   return rows.length > 0 && panel("Checkpoints", null, table([
     ["Kept as", "short", ({ role }) => role],
-    ["Stored", "short wide muted", ({ time }) => when(time)],
-    ["Size", "short wider", ({ files }) => bytes(files.size_bytes)],
-    [canRetry ? "Resume with" : "Copy with", "wrap", (row) =>
+    ["Stored", "short muted", ({ time }) => when(time)],
+    ["Size", "short", ({ files }) => bytes(files.size_bytes)],
+    [canRetry ? "Resume with" : "Copy with", "main", (row) =>
       [h("span.mono", command(row)), row.message && h("div.muted", capitalize(row.message))]],
   ], rows, ({ role, name, time }) => `${role} ${name} ${time}`));
 }
@@ -173,10 +178,10 @@ function attemptsPanel(task) {
       : attempt)],
     ["State", "state", (attempt) =>
       badge(attempt.abandoned ? "requeued" : attempt.preempted_for ? "preempted" : attempt.state)],
-    ["Node", "short wide", (attempt) => attempt.node],
-    ["Started", "short muted wider", (attempt) => (attempt.started ? when(attempt.started) : "–")],
-    ["Run time", "short wide", runTime],
-    [attempts.some(({ began }) => began) ? "Start and result" : "Result", "wrap", (attempt) => [
+    ["Node", "short", (attempt) => attempt.node],
+    ["Started", "short muted", (attempt) => (attempt.started ? when(attempt.started) : "–")],
+    ["Run time", "short", runTime],
+    [attempts.some(({ began }) => began) ? "Start and result" : "Result", "main", (attempt) => [
       attempt.began && beginning(attempt.began),
       attempt.preempted_for
         ? ["preempted for ", taskLink(attempt.preempted_for)]
@@ -192,15 +197,21 @@ const beginning = ({ checkpoint, message }) => h("div", { class: message ? "bad"
   message && `: ${message}`);
 
 /** @param {Task} task */
+const changesPanel = ({ changes = [] }) => changes.length > 0 && panel("Changes", null, table([
+  ["When", "short muted", ({ time }) => when(time)],
+  ["Change", "main", ({ by, text }) => [userLink(by), ` ${text}`]],
+], changes.slice(-ROWS_MAX).reverse(), ({ time, option }) => `${time} ${option}`));
+
+/** @param {Task} task */
 function parentsPanel({ dependencies = [] }) {
   const unmetFirst = [...dependencies].sort((a, b) => Number(a.met) - Number(b.met));
   const note = h("span.muted", `${dependencies.filter(({ met }) => met).length} of ${dependencies.length} met`);
   return dependencies.length > 0 && panel("Dependencies", note, table([
-    ["Task", "", ({ task: id, name, command }) => (name || command
+    ["Task", "main", ({ task: id, name, command }) => (name || command
       ? [h("a", { href: link(`tasks/${id}`), class: !name && "mono" }, name ?? command), remark(shortID(id), "mono")]
       : taskLink(id))],
     ["State", "state", (parent) => parent.state && badge(parent.state)],
-    ["Condition", "long wrap", (parent) => `${parent.condition}, ${parent.met ? "met" : "not met"}`],
+    ["Condition", "long", (parent) => `${parent.condition}, ${parent.met ? "met" : "not met"}`],
   ], unmetFirst.slice(0, ROWS_MAX), (parent) => parent.task));
 }
 
@@ -208,7 +219,7 @@ function parentsPanel({ dependencies = [] }) {
 function liveStats(task) {
   if (task.usage || task.state !== "running" || task.array || !mayRead(task)) return null;
   /** @type {import("./poll.js").Polled<Stats>} */
-  const { data, error } = poll(`v1/tasks/${task.id}/stats`, 3000, 1000);
+  const { data, error } = poll(`v1/tasks/${task.id}/stats`, 3000, { delayMs: 1000 });
   return error ? null : data;
 }
 
@@ -240,6 +251,15 @@ function newestCheckpoint(task) {
 }
 
 /** @param {Task} task */
+function limitText(task) {
+  const limit = timeLimit(task);
+  if (!limit) return null;
+  if (task.array) return `${duration(limit * 1000)} for each member`;
+  const left = task.state === "running" ? limit * 1000 - (runMs(task) ?? 0) : 0;
+  return duration(limit * 1000) + (left >= 1000 ? `, ${duration(left)} left` : "");
+}
+
+/** @param {Task} task */
 function details(task) {
   const { spec, array, member } = task;
   const reserves = spec && [
@@ -248,7 +268,8 @@ function details(task) {
   ];
   return facts([
     ["Command", h("code.block", { tabindex: 0 }, shorten(commandLine(task.command), COMMAND_LENGTH_MAX))],
-    ["ID", h("span.mono", task.id)],
+    ["ID", [h("span.mono", shortID(task.id)), h("div.mono.muted", task.id)]],
+    ["Slurm job", jobNumber(task)],
     ["Commit", spec?.local_commit &&
       [h("span.mono", spec.local_commit.slice(0, 12)), spec.local_changes && " with changes"]],
     ["Array", member && taskLink(member.array)],
@@ -270,8 +291,9 @@ function details(task) {
     [task.ranks ? "Rank 0 used" : "Used", use(task)],
     [task.ranks ? "Rank 0 GPUs" : "GPUs", task.gpus && gpuUse(task.gpus, liveStats(task)?.gpus)],
     ["Image", spec?.image],
-    ["Timeout", spec?.timeout_seconds && duration(spec.timeout_seconds * 1000)],
+    ["Time limit", limitText(task)],
     ["Priority", spec?.preemptible ? `${task.priority ?? 0}, preemptible` : task.priority],
+    ["Place", task.first && "ahead of its owner's other tasks"],
     ["Restart", task.restart],
     ["Constraints", spec?.constraints?.join(", ")],
     ["Labels", labelLinks("tasks", task.labels ?? [])],

@@ -1,21 +1,18 @@
-// All tasks or all arrays, newest first. The node searches and paginates, so the page holds only 50.
+// All tasks or all arrays, newest first. The node searches and paginates, so the page holds only 50 unless it sorts.
 
-import { failingArraysPanel } from "./attention.js";
+import { runningArraysPanel, tally } from "./attention.js";
 import { h, isInUse } from "./dom.js";
 import { poll } from "./poll.js";
 import { linkHere, withQuery } from "./route.js";
-import { failedCount } from "./states.js";
-import { taskTable } from "./task-table.js";
-import { capitalize, number, plural } from "./text.js";
+import { access, ownerSwitch } from "./session.js";
+import { STATE_GROUPS } from "./states.js";
+import { sortOf } from "./table.js";
+import { SORTED_MAX, sortedTasks, taskTable } from "./task-table.js";
+import { capitalize, jobIDEnd, jobNumber, number, plural } from "./text.js";
 import { choices, empty, heading, loaded, searchField, step } from "./widgets.js";
 
 const PAGE_SIZE = 50;
 const TYPING_MS = 150;
-/** @type {Record<string, string[]>} */
-const FILTERS = {
-  queued: ["queued"], running: ["claimed", "running"], complete: ["complete"], failed: ["failed", "lost"],
-  canceled: ["canceled"],
-};
 
 /** @type {Map<string, string | undefined>} For each page that was reached by "Older", the cursor of the one before. */
 const newerCursors = new Map();
@@ -25,12 +22,18 @@ let last = null;
 /**
  * The page to show; keeps the old rows while a search loads or the list has the focus or a selection.
  * @param {string} section
- * @param {string} path
- * @param {number} delayMs
+ * @param {import("./route.js").Query & { search?: string, limit: number }} query
  */
-function steadyPage(section, path, delayMs) {
+function steadyPage(section, query) {
+  const path = withQuery("v1/tasks", query);
   /** @type {import("./poll.js").Polled<Task[]>} */
-  let page = poll(path, 1000, delayMs);
+  let page = poll(path, query.limit > PAGE_SIZE ? 5000 : 1000, { delayMs: query.search ? TYPING_MS : 0 });
+  const end = page.data?.length === 0 && jobIDEnd(query.search ?? "");
+  if (end) {
+    /** @type {import("./poll.js").Polled<Task[]>} A number that matches nothing else may be a Slurm job's. */
+    const jobs = poll(withQuery("v1/tasks", { ...query, search: end }));
+    if (jobs.data?.some((task) => jobNumber(task) === query.search)) page = jobs;
+  }
   const rows = document.querySelector(".task-list tbody");
   if (!page.data && !page.error && rows && last?.section === section) return { page: last.page, isHeld: false };
   const held = last?.path === path && isInUse(rows) ? last.page.data : undefined;
@@ -41,49 +44,58 @@ function steadyPage(section, path, delayMs) {
   return { page, isHeld };
 }
 
+/**
+ * The choice of state, with counts if there is an overview.
+ * @param {string} state
+ * @param {Overview | undefined} overview
+ */
+function stateChoices(state, overview) {
+  /** @type {[string, import("./dom.js").Child][]} */
+  const options = Object.keys(STATE_GROUPS).map((group) => {
+    const counts = overview && tally(overview, group);
+    return [group, [capitalize(group), counts && h("span.count", " ", number(counts.tasks), counts.members > 0 &&
+      h("span", { class: group === "failed" && "bad" }, ` + ${plural(counts.members, "member")}`))]];
+  });
+  return choices("State", [["", "All"], ...options], state, (value) => ({ state: value, before: null, page: null }));
+}
+
 /** @param {import("./route.js").Route} route */
 export function tasksView({ section, query }) {
-  const { search, submitter, node, before } = query;
-  const state = Object.keys(FILTERS).find((name) => name === query.state) ?? "";
+  const { submitter, node, before } = query;
+  const filters = { search: query.search?.trim(), submitter, node };
+  const state = Object.keys(STATE_GROUPS).find((name) => name === query.state) ?? "";
   const isArrays = section === "arrays";
-  const path = withQuery("v1/tasks", {
-    limit: PAGE_SIZE, order: "newest", stale: "true", kind: isArrays ? "array" : null,
-    search: search?.trim(), state: FILTERS[state], submitter, node, before,
+  const isSorted = Boolean(sortOf("").title);
+  const { page, isHeld } = steadyPage(section, {
+    limit: isSorted ? SORTED_MAX : PAGE_SIZE, order: "newest", stale: "true", kind: isArrays ? "array" : null,
+    ...filters, state: STATE_GROUPS[state], before: isSorted ? null : before,
   });
-  const { page, isHeld } = steadyPage(section, path, search ? TYPING_MS : 0);
-  const isNarrowed = Boolean(search || submitter || node);
-  /** @type {Overview | undefined} */
-  const overview = isArrays || isNarrowed ? undefined : poll("v1/overview").data;
-  const counts = overview?.tasks;
-  const failedMembers = failedCount(overview?.members ?? {});
-  /** @type {[string, import("./dom.js").Child][]} */
-  const options = Object.entries(FILTERS).map(([name, states]) => [name, [
-    capitalize(name),
-    counts && h("span.count", " ", number(states.reduce((sum, each) => sum + (counts[each] ?? 0), 0))),
-    name === "failed" && failedMembers > 0 && h("span.count.bad", ` + ${plural(failedMembers, "member")}`),
-  ]]);
+  const isNarrowed = Boolean(filters.search || submitter || node);
   const chip = (/** @type {string} */ name, /** @type {string} */ title) => query[name] && h("a.button.chip", {
     href: linkHere({ [name]: null, before: null }), "aria-label": `Remove the filter ${title} ${query[name]}`,
   }, `${title}: ${query[name]} ×`);
-  const failing = state === "failed" && !before && failingArraysPanel({ search: search?.trim(), submitter, node });
+  const arrays = (state === "failed" || state === "queued") && !before && runningArraysPanel(state, filters);
   const nothing = () => {
-    if (failing) return empty(`No other ${section} ${isNarrowed ? "match" : "have failed"}.`);
+    if (arrays) return empty(`No other ${section} match.`);
     if (isNarrowed || state || before) return empty(`No ${section} match. Change the search or the filters.`);
     return isArrays
       ? empty("No arrays yet. An array runs one command many times:", "client run --array 1-100 ./sim.sh")
       : empty("No tasks yet. Submit one:", "client run echo hello");
   };
   return [
-    heading(capitalize(section)),
+    heading(capitalize(section), ownerSwitch(submitter)),
     h("div.toolbar",
-      searchField("Search name, command, label or ID", search),
-      choices("State", [["", "All"], ...options], state, (value) => ({ state: value, before: null })),
-      chip("submitter", "User"), chip("node", "Node")),
-    failing,
-    h("section.panel.task-list", loaded(page, (tasks) => [
-      tasks.length > 0 ? taskTable(tasks) : nothing(),
-      (tasks.length > 0 || before) && pager(tasks.length, page.headers, before, isHeld),
-    ])),
+      searchField("Search name, command, label or ID", query.search),
+      stateChoices(state, isArrays || isNarrowed ? undefined : poll("v1/overview").data),
+      submitter !== access().data?.name && chip("submitter", "User"), chip("node", "Node")),
+    arrays,
+    h("section.panel.task-list", loaded(page, (tasks) => {
+      if (tasks.length === 0) return [nothing(), before && pager(0, page.headers, before, isHeld)];
+      if (isSorted) return sortedTasks(tasks, page.headers);
+      // Nested as in `sortedTasks`, so that a heading keeps the focus.
+      return [null, [taskTable(tasks.slice(0, PAGE_SIZE), { prefix: "" }),
+        pager(tasks.length, page.headers, before, isHeld)]];
+    })),
   ];
 }
 

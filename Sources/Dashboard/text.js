@@ -108,10 +108,28 @@ export function commandLine(words) {
 export const shorten = (text, lengthMax) => (text.length > lengthMax ? `${text.slice(0, lengthMax - 1)}…` : text);
 
 /**
- * The end of a task's ID, which the client accepts too, with the index of a member.
+ * The end of a task's ID, as `client list` shows it, with the index of a member.
  * @param {string} id
  */
-export const shortID = (id) => id.replace(/^[^_]*([^_]{8})/, "$1");
+export const shortID = (id) => id.replace(/^[^_]*([^_]{12})/, "$1");
+
+/** A Slurm job's number is the value of so many last hexadecimal digits of its ID. */
+const JOB_DIGIT_COUNT = 7;
+
+/**
+ * The number of a Slurm job, as `squeue` shows it; `null` for another task.
+ * @param {Task} task
+ */
+export const jobNumber = ({ id, labels }) => (labels?.some((label) => label.startsWith("slurm.cpus="))
+  ? id.replace(/^[^_]+/, (own) => String(parseInt(own.slice(-JOB_DIGIT_COUNT), 16)))
+  : null);
+
+/**
+ * How the ID of the Slurm job with this number ends; `null` if the text is no such number.
+ * @param {string} text
+ */
+export const jobIDEnd = (text) =>
+  (/^\d{1,9}$/.test(text) ? Number(text).toString(16).padStart(JOB_DIGIT_COUNT, "0") : null);
 
 /** @param {string} text */
 export const capitalize = (text) => text.charAt(0).toUpperCase() + text.slice(1);

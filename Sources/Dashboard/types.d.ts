@@ -73,7 +73,10 @@ type Task = {
   submitted: string; started: string | null; ended: string | null;
   exit_code: number | null; out_of_memory: boolean; cancel_requested: boolean; unconfirmed: boolean;
   attempts: Attempt[]; spec: Spec | null; usage: { cpu_seconds: number; memory_peak: number } | null;
-  waits_for: string | null; waiting?: { reason: string; remedy?: string | null; seconds_left?: number | null };
+  causes?: string[]; timeout_seconds?: number; held?: boolean; first?: boolean;
+  changes?: { option: string; text: string; by: string; time: string }[];
+  waits_for: string | null;
+  waiting?: { reason: string; remedy?: string | null; seconds_left?: number | null; latest_start?: string | null };
   outputs?: {
     files?: { digest?: string; size_bytes: number; entries: number }; error?: string; lost?: boolean;
     kept?: { attempt: number; node: string; state: string; size_bytes: number };
@@ -82,12 +85,14 @@ type Task = {
   checkpoint_warning?: { message: string }; checkpoint_remark?: { message: string };
   array?: {
     members: number; chunks: number; counts: Counts; failed_indices?: string; failed_on?: string; stop_reason?: string;
+    retry_of?: string[];
   };
   gpus?: { names: string[]; mean_percent?: number; memory_peak?: number };
   ranks?: Rank[];
   member?: { array: string; index: number; entry?: string };
   dependencies?: { task: string; condition: string; state?: string; met: boolean; name?: string; command?: string }[];
 };
+type Effect = { in_effect: boolean; message: string };
 type Why = { node: string; reason: string; ahead?: string };
 type Stats = { memory: number; pids: number; usage: { cpu_seconds: number }; gpus?: Card[] };
 type MemberMap = {
@@ -95,7 +100,12 @@ type MemberMap = {
   first: number[]; last: number[]; counts: Record<string, number[] | undefined>;
 };
 type Row = {
-  index: number; values?: string[]; state: string; seconds?: number; memory_peak?: number; last_line?: string;
+  index: number; values?: string[]; entry?: string; state: string;
+  seconds?: number; memory_peak?: number; last_line?: string;
+};
+/** The answer of `client dashboard` itself; see SweepNumbers.swift. */
+type SweepNumbers = {
+  columns: string[]; rows: { index: number; exact: string[]; shown: string[] }[]; notices: string[];
 };
 type LogFrame = {
   stream?: string; data?: string; cursor?: string; notice?: string; end?: Task;

@@ -3,11 +3,12 @@
 import { h } from "./dom.js";
 import { poll } from "./poll.js";
 import { withQuery } from "./route.js";
+import { countIn } from "./states.js";
+import { sortedTable, table } from "./table.js";
 import { userLink } from "./task-table.js";
 import { bytes, number, percent, shortNumber } from "./text.js";
-import { choices, empty, heading, loaded, meter, paged, panel, table } from "./widgets.js";
+import { choices, empty, heading, loaded, meter, panel } from "./widgets.js";
 
-const PAGE_SIZE = 50;
 /** @type {[string, string][]} */
 const PERIODS = [["1h", "1h"], ["24h", "24h"], ["7d", "7d"]];
 
@@ -24,22 +25,33 @@ const keyOf = ({ submitter }) => submitter ?? "";
 const bar = (fraction, text) => h("span.bar", meter(fraction), h("span", text));
 
 /**
+ * A column of numbers.
+ * @template T
+ * @param {string} title
+ * @param {string} width
+ * @param {(row: T) => number} value
+ * @param {(value: number) => string} format
+ * @returns {import("./table.js").Column<T>}
+ */
+const figures = (title, width, value, format) => [title, `${width} number`, (row) => format(value(row)), value];
+
+/**
  * @param {Share[]} shares
  * @param {boolean} isDetailed
  */
-export function shareTable(shares, isDetailed) {
+export function shareTable(shares, isDetailed = false) {
   if (shares.length === 0) return empty("Nobody has queued or running tasks.");
-  /** @type {import("./widgets.js").Column<Share>[]} */
+  /** @type {import("./table.js").Column<Share>[]} */
   const reserved = [
-    ["Cores", "short number wide", (row) => number(row.reserved.cpus)],
-    ["Memory", "short number wide", (row) => bytes(row.reserved.memory)],
+    figures("Cores", "short", (row) => row.reserved.cpus, number),
+    figures("Memory", "short", (row) => row.reserved.memory, bytes),
   ];
-  return table([
-    ["User", "", user],
-    ["Share", "", (row) => bar(row.share, percent(row.share))],
+  return (isDetailed ? sortedTable : table)([
+    ["User", "", user, keyOf],
+    ["Share", "", (row) => bar(row.share, percent(row.share)), (row) => row.share],
     ...(isDetailed ? reserved : []),
-    ["Running", "small number", (row) => shortNumber(row.running)],
-    ["Queued", "small number", (row) => shortNumber(row.queued)],
+    figures("Running", "small", (row) => row.running, shortNumber),
+    figures("Queued", "small", (row) => row.queued, shortNumber),
   ], shares, keyOf);
 }
 
@@ -47,15 +59,15 @@ export function shareTable(shares, isDetailed) {
 function usageTable(rows) {
   if (rows.length === 0) return empty("No task ran in this period.");
   const most = Math.max(...rows.map((row) => row.core_hours));
-  return table([
-    ["User", "", user],
-    ["Core-hours", "", (row) => bar(row.core_hours / most, number(row.core_hours))],
-    ["CPU-hours", "short number wider", (row) => number(row.cpu_hours)],
-    ["GiB-hours", "short number wide", (row) => number(row.memory_gib_hours)],
-    ["GPU-hours", "short number wide", (row) => number(row.gpu_hours)],
-    ["Complete", "small number", (row) => shortNumber(row.tasks.complete ?? 0)],
-    ["Failed", "small number", (row) => shortNumber((row.tasks.failed ?? 0) + (row.tasks.lost ?? 0))],
-  ], rows, keyOf);
+  return sortedTable([
+    ["User", "", user, keyOf],
+    ["Core-hours", "", (row) => bar(row.core_hours / most, number(row.core_hours)), (row) => row.core_hours],
+    figures("CPU-hours", "short", (row) => row.cpu_hours, number),
+    figures("GiB-hours", "short", (row) => row.memory_gib_hours, number),
+    figures("GPU-hours", "short", (row) => row.gpu_hours, number),
+    figures("Complete", "short", (row) => countIn(row.tasks, "complete"), shortNumber),
+    figures("Failed", "small", (row) => countIn(row.tasks, "failed"), shortNumber),
+  ], rows, keyOf, { prefix: "usage-" });
 }
 
 /** @param {import("./route.js").Route} route */
@@ -68,15 +80,9 @@ export function usersView(route) {
   const periods = choices("Period", PERIODS, period, (value) => ({ period: value }));
   return [
     heading("Users"),
-    panel("Shares now", null, loaded(shares, (rows) => {
-      const { shown, pager } = paged(rows, PAGE_SIZE, route);
-      return [shareTable(shown, true), pager];
-    }), h("p.caption",
+    panel("Shares now", null, loaded(shares, (rows) => shareTable(rows, true)), h("p.caption",
       "A share is the largest fraction of any one resource that a user's running tasks reserve. ",
       "At equal priority, the user with the smallest share goes next.")),
-    panel("Usage", periods, loaded(usage, ({ submitters }) => {
-      const { shown, pager } = paged(submitters, PAGE_SIZE, route, "usage-page");
-      return [usageTable(shown), pager];
-    })),
+    panel("Usage", periods, loaded(usage, ({ submitters }) => usageTable(submitters))),
   ];
 }

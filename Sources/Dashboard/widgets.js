@@ -55,30 +55,11 @@ export function loaded({ data, error }, show) {
 }
 
 /**
- * The column's title, its classes, and what it shows of an item. Class `wide` hides it on a phone.
- * @template T
- * @typedef {[string, string, (item: T) => Child]} Column
- */
-
-/**
- * @template T
- * @param {Column<T>[]} columns
- * @param {T[]} items
- * @param {(item: T) => string} keyOf
- */
-export function table(columns, items, keyOf) {
-  return h("table",
-    h("thead", h("tr", columns.map(([title, classes]) => h("th", { class: classes, scope: "col" }, title)))),
-    h("tbody", items.map((item) => h("tr", { key: keyOf(item) },
-      columns.map(([, classes, show]) => h("td", { class: classes }, show(item)))))));
-}
-
-/**
  * Muted text after a name in a table.
  * @param {string | null | undefined | false} text
  * @param {string} [classes]
  */
-export const remark = (text, classes) => text && [" ", h("span.remark", { class: classes, title: text }, text)];
+export const remark = (text, classes) => text && [" ", h("span.remark", { class: classes }, text)];
 
 /**
  * Names and values; those without a value are left out.
@@ -180,10 +161,16 @@ export const when = (time) =>
 export const fullTime = (time) => time && dateTime(Date.parse(time));
 
 /**
- * How long something ran, or has run so far.
+ * For how many milliseconds something ran, or has run so far.
  * @param {{ state: string, started: string | null, ended: string | null }} item
  */
-export function runTime({ state, started, ended }) {
+export function runMs({ state, started, ended }) {
   if (!started || (!ended && state !== "running")) return null;
-  return duration((ended ? Date.parse(ended) : now()) - Date.parse(started));
+  return (ended ? Date.parse(ended) : now()) - Date.parse(started);
+}
+
+/** @param {Parameters<typeof runMs>[0]} item */
+export function runTime(item) {
+  const milliseconds = runMs(item);
+  return milliseconds === null ? null : duration(milliseconds);
 }

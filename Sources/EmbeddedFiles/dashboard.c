@@ -20,6 +20,12 @@ static const unsigned char dom_js[] = {
 static const unsigned char failed_members_js[] = {
 #embed "../Dashboard/failed-members.js"
 };
+static const unsigned char fields_js[] = {
+#embed "../Dashboard/fields.js"
+};
+static const unsigned char file_view_js[] = {
+#embed "../Dashboard/file-view.js"
+};
 static const unsigned char files_js[] = {
 #embed "../Dashboard/files.js"
 };
@@ -77,6 +83,12 @@ static const unsigned char poll_js[] = {
 static const unsigned char queue_chart_js[] = {
 #embed "../Dashboard/queue-chart.js"
 };
+static const unsigned char retries_js[] = {
+#embed "../Dashboard/retries.js"
+};
+static const unsigned char retry_form_js[] = {
+#embed "../Dashboard/retry-form.js"
+};
 static const unsigned char route_js[] = {
 #embed "../Dashboard/route.js"
 };
@@ -88,6 +100,15 @@ static const unsigned char session_js[] = {
 };
 static const unsigned char states_js[] = {
 #embed "../Dashboard/states.js"
+};
+static const unsigned char sweep_numbers_js[] = {
+#embed "../Dashboard/sweep-numbers.js"
+};
+static const unsigned char table_js[] = {
+#embed "../Dashboard/table.js"
+};
+static const unsigned char task_actions_js[] = {
+#embed "../Dashboard/task-actions.js"
 };
 static const unsigned char task_table_js[] = {
 #embed "../Dashboard/task-table.js"
@@ -127,6 +148,8 @@ static const magpie_embedded_file files[] = {
     {"data-view.js", data_view_js, sizeof data_view_js},
     {"dom.js", dom_js, sizeof dom_js},
     {"failed-members.js", failed_members_js, sizeof failed_members_js},
+    {"fields.js", fields_js, sizeof fields_js},
+    {"file-view.js", file_view_js, sizeof file_view_js},
     {"files.js", files_js, sizeof files_js},
     {"frame.js", frame_js, sizeof frame_js},
     {"gpu-table.js", gpu_table_js, sizeof gpu_table_js},
@@ -146,10 +169,15 @@ static const magpie_embedded_file files[] = {
     {"plot.js", plot_js, sizeof plot_js},
     {"poll.js", poll_js, sizeof poll_js},
     {"queue-chart.js", queue_chart_js, sizeof queue_chart_js},
+    {"retries.js", retries_js, sizeof retries_js},
+    {"retry-form.js", retry_form_js, sizeof retry_form_js},
     {"route.js", route_js, sizeof route_js},
     {"schedules-view.js", schedules_view_js, sizeof schedules_view_js},
     {"session.js", session_js, sizeof session_js},
     {"states.js", states_js, sizeof states_js},
+    {"sweep-numbers.js", sweep_numbers_js, sizeof sweep_numbers_js},
+    {"table.js", table_js, sizeof table_js},
+    {"task-actions.js", task_actions_js, sizeof task_actions_js},
     {"task-table.js", task_table_js, sizeof task_table_js},
     {"task-view.js", task_view_js, sizeof task_view_js},
     {"tasks-view.js", tasks_view_js, sizeof tasks_view_js},

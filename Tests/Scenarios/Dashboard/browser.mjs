@@ -91,7 +91,7 @@ export class Browser {
     this.#listeners.set(sessionId, (method, params) => page.observe(method, params));
     await Promise.all(["Runtime", "Log", "Network", "Page"].map((domain) => page.send(`${domain}.enable`)));
     await page.send("Emulation.setFocusEmulationEnabled", { enabled: true });
-    await page.resize(1280, 900);
+    await page.resize(1360, 900);
     await page.send("Page.navigate", { url });
     return page;
   }
@@ -155,12 +155,15 @@ class Page {
     });
   }
 
+  /** Waits until the page has drawn what has changed. */
+  nextFrame() {
+    return this.run(() => new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve))));
+  }
+
   /** Shows a view, and waits until it has its data. */
   async go(route) {
-    await this.run((hash) => {
-      location.hash = hash;
-      return new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve)));
-    }, `#/${route}`);
+    await this.run((hash) => (location.hash = hash), `#/${route}`);
+    await this.nextFrame();
     await this.until(`${route} loads`, () => document.querySelector("main") && !document.querySelector(".loading"));
   }
 

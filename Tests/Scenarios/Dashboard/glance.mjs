@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { step } from "./browser.mjs";
-import { isSound } from "./long-jobs.mjs";
+import { isSound } from "./layout.mjs";
 
-const ATTENTION = "[aria-label='Waiting and failing']";
+const [WAITING, FAILURES] = ["[aria-label=Waiting]", "[aria-label=Failures]"];
 
 /** Waits until the window shows all of a text, without scrolling and without an ellipsis. */
 export const showsWhole = (page, selector, text) => page.until(`all of '${text}' is in view`, (all, wanted) => {
@@ -18,16 +18,20 @@ export const showsWhole = (page, selector, text) => page.until(`all of '${text}'
 export async function isTrueAtAGlance(page, { api, submit, reaches, program }, ids) {
   const before = (await api("/v1/overview")).tasks.failed;
   const array = await submit("limping", "[ $MAGPIE_ARRAY_INDEX = 3 ] && sleep 600", {
-    array: { indices: "1-3", chunk: 1 },
+    array: { indices: "1-7", chunk: 1, max_parallel: 1 },
   });
   const talker = await submit("talker", "seq 5000; sleep 600");
   await step("the headline is that of client health, and waits and failures are beside it", async () => {
     await page.go("");
     const [verdict, tolerance] = (await program("client", "health")).split("\n");
     await page.shows(".verdict", `${verdict.replace(/^healthy:/, "Healthy")} ${tolerance}`);
-    await page.shows(".tiles", new RegExp(`Failed ${before + 2} ${before} tasks? \\+ 2 members`));
-    await page.shows(ATTENTION, /queued filler-0 .*running limping .*2 failed/);
-    await showsWhole(page, `${ATTENTION} .wait`, (await api(`/v1/tasks/${ids.filler}`)).waiting.reason);
+    await page.shows(".tiles", "Queued 20,057 53 tasks + 20,004 members");
+    await page.shows(WAITING,
+      /^Waiting 53 tasks \+ 20,004 members .* filler-0 .*running limping .*4 queued .* 51 more$/);
+    await page.shows(".tiles", `Failed ${before + 2} ${before} tasks + 2 members`);
+    await page.shows(FAILURES,
+      new RegExp(`^Failures ${before} tasks \\+ 2 members .* failed odd .*limping .*2 failed`));
+    await showsWhole(page, `${WAITING} .wait`, (await api(`/v1/tasks/${ids.filler}`)).waiting.reason);
     await page.shows("[aria-label=Timeline] .legend", /^\D*failed\D*$/);
     await isSound(page);
   });
@@ -44,9 +48,11 @@ export async function isTrueAtAGlance(page, { api, submit, reaches, program }, i
     const rows = /Member lr State .*1 0\.10 complete .*score 0\.10 2 <b>x complete .*score <b>x/;
     await page.shows("[aria-label=Values]", rows);
   });
-  await step("the count of failures has those of a running array, and leads to it", async () => {
+  await step("the counts have the members of a running array, and lead to it", async () => {
     await page.go("tasks");
     await page.shows(".task-list", /running limping .*2 failed/);
+    await page.click(".choices a", "Queued 53 + 20,004 members");
+    await page.shows("[aria-label='Unfinished arrays with queued members'] tbody", /^running limping .*4 queued/);
     await page.click(".choices a", `Failed ${before} + 2 members`);
     await page.shows("[aria-label='Unfinished arrays with failed members'] tbody", /^running limping .*2 failed/);
     await page.shows(".task-list footer", `${before} of ${before}`);

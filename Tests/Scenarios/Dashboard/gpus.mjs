@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { step } from "./browser.mjs";
-import { isSound } from "./long-jobs.mjs";
+import { isSound } from "./layout.mjs";
 
 const GPUS = "[aria-label=GPUs]";
 

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { step } from "./browser.mjs";
+import { isSound } from "./layout.mjs";
 
 const USE = "[aria-label='CPU and memory']";
 
@@ -9,14 +10,6 @@ export async function watchesLongJobs(page, ids, helpers) {
   await showsAttempts(page, ids, helpers);
   await showsCheckpoints(page, helpers);
   await showsFailures(page, helpers);
-}
-
-/** Checks that the view fits a phone, and that no text has become markup. */
-export async function isSound(page) {
-  await page.resize(375, 700);
-  await page.until("the view fits a phone", () => document.documentElement.scrollWidth === 375);
-  assert.equal(await page.run(() => document.querySelectorAll("main img, main b").length), 0);
-  await page.resize(1280, 900);
 }
 
 async function showsAttempts(page, ids, { api, submit, reaches }) {
@@ -50,7 +43,8 @@ async function showsAttempts(page, ids, { api, submit, reaches }) {
   await step("parents have their names, or else their commands", async () => {
     const dependencies = [{ task: ids.train }, { task: ids.job, condition: "any" }];
     await page.go(`tasks/${await submit("report", "true", { dependencies })}`);
-    await page.shows("[aria-label=Dependencies] tbody", /^train \w{8} running .* sh -c echo '<img .* failed any, met$/);
+    await page.shows("[aria-label=Dependencies] tbody",
+      /^train \w{12} running .* sh -c echo '<img .* failed any, met$/);
     await isSound(page);
     await api(`/v1/tasks/${ids.train}/cancel`, {});
     await reaches(ids.train, "canceled");
@@ -73,10 +67,10 @@ async function showsCheckpoints(page, { api, submit, reaches }) {
     const urgent = await submit("urgent", "true", whole);
     await page.shows("[aria-label=Attempts] tbody",
       /^2 running .* began at the checkpoint of [\d: -]+ 1 preempted .* began without a checkpoint/);
-    await page.shows("[aria-label=Attempts] tbody", `preempted for ${urgent.slice(-8)}`);
-    const retry = `client retry --from [0-9a-f]{8} ${id.slice(-8)} && client cancel ${id.slice(-8)}`;
+    await page.shows("[aria-label=Attempts] tbody", `preempted for ${urgent.slice(-12)}`);
+    const retry = `client retry --from [0-9a-f]{8} ${id.slice(-12)} && client cancel ${id.slice(-12)}`;
     await page.shows("[aria-label=Checkpoints] tbody", new RegExp(`^Newest .* ${retry}`));
-    await page.shows("[aria-label=Attempts] tbody", `client cp --attempt 1 ${id.slice(-8)}: attempt-1/`);
+    await page.shows("[aria-label=Attempts] tbody", `client cp --attempt 1 ${id.slice(-12)}: attempt-1/`);
     await isSound(page);
     await page.go("timeline");
     await page.shows(".legend", "1 preempted");

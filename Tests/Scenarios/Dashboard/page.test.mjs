@@ -8,11 +8,15 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer, request } from "node:http";
 import { json } from "node:stream/consumers";
 import { promisify } from "node:util";
+import { acts } from "./actions.mjs";
 import { Browser, eventually, startDashboard, step } from "./browser.mjs";
 import { isTrueAtAGlance } from "./glance.mjs";
 import { showsGPUs } from "./gpus.mjs";
+import { isSound } from "./layout.mjs";
+import { showsLists } from "./lists.mjs";
 import { watchesLongJobs } from "./long-jobs.mjs";
 import { showsRanks } from "./ranks.mjs";
+import { showsResults } from "./results.mjs";
 
 const { PROGRAMS, DATA_DIR, SHARED, API } = process.env;
 const MARKUP = "<img src=x onerror=alert(1)><b>bold</b>";
@@ -40,6 +44,8 @@ function setHidden(value) {
   document.dispatchEvent(new Event("visibilitychange"));
 }
 
+// A Slurm job takes a copy of the folder that it is submitted from.
+process.chdir(SHARED);
 const browser = new Browser();
 const otherSite = createServer((_, response) => response.setHeader("Content-Type", "text/html").end("<p>Another site"));
 try {
@@ -49,12 +55,14 @@ try {
   await showsTheTruth(page, ids);
   await followsATask(page, ids);
   await worksByKeyboard(page, ids);
+  await showsLists(page, { api, submit, reaches, program, unplaceable });
   await watchesLongJobs(page, ids, { api, submit, reaches, markup: MARKUP });
   await showsRanks(page, { api, submit, reaches });
   await showsGPUs(page, { api, submit, reaches });
   await isTrueAtAGlance(page, { api, submit, reaches, program }, ids);
+  await showsResults(page, ids, { api, submit, reaches, program, shared: SHARED });
   await keepsOthersOut(page, ids);
-  await acts(page, ids);
+  await acts(page, ids, { api, submit, reaches });
   await followsRoles(ids);
 } finally {
   otherSite.close();
@@ -82,11 +90,11 @@ async function showsTheTruth(page, ids) {
     await Promise.all([reaches(ids.array, "failed"), reaches(ids.job, "running")]);
     await page.shows("tbody", /running sh -c .*queued large .*failed sweep .*5 of 6 1 failed/);
   });
-  await step("each view shows the truth, and fits a phone", async () => {
+  await step("each view shows the truth, and fits a phone and a laptop", async () => {
     const { node } = await api(`/v1/tasks/${ids.job}`);
     const nodeID = (await api("/v1/nodes")).find(({ name }) => name === node).id;
     const views = [
-      ["", /Running 1 .*Queued 20,052 .*Failed 1 tasks.*2 of 2 .*38% 1.5 of 4/],
+      ["", /Running 1 .*Queued 20,052 .*Failed 1 1 task.*2 of 2 .*38% 1.5 of 4/],
       ["nodes", /node1 alive leader .*node2 node=node2 alive/],
       [`nodes/${nodeID}`, /1.5 of 2 [\d.]+ used .*running sh -c/],
       ["timeline", /1 complete 1 failed 1 running/],
@@ -101,18 +109,12 @@ async function showsTheTruth(page, ids) {
       [`tasks/${ids.job}`, new RegExp(`Attempts .*1 running ${node}`)],
       ["tasks/..%2Fnodes", /No such page/],
     ];
+    await page.setColorScheme("dark");
     for (const [route, expected] of views) {
       await page.go(route);
       await page.shows("main", expected);
+      await isSound(page);
     }
-    await page.resize(375, 700);
-    await page.setColorScheme("dark");
-    for (const [route] of views) {
-      await page.go(route);
-      assert.equal(await page.run(() => document.documentElement.scrollWidth), 375, `${route} is too wide`);
-      assert.equal(await page.run(() => document.querySelectorAll("main img, main b").length), 0, route);
-    }
-    await page.resize(1280, 900);
   });
 }
 
@@ -144,6 +146,7 @@ async function followsATask(page, ids) {
   await step("a file downloads", async () => {
     await page.click("[aria-label=Files] td a", "out/");
     await page.click("[aria-label=Files] td a", "<i>a b.txt");
+    await page.click("[aria-label=Files] header a", "Download");
     assert.equal(await downloaded("_i_a b.txt"), "content\n");
   });
 }
@@ -232,41 +235,6 @@ async function keepsOthersOut(page, ids) {
   });
 }
 
-async function acts(page, ids) {
-  await step("cancel asks first, and retry opens the new task", async () => {
-    await page.go(`tasks/${ids.filler}`);
-    await page.tabTo(".heading button");
-    await page.press("Enter");
-    await page.shows("dialog", "Cancel task filler-51");
-    await page.press("Escape");
-    await page.shows(".heading button:focus", "Cancel");
-    assert.equal((await api(`/v1/tasks/${ids.filler}`)).cancel_requested, false);
-    await page.press("Enter");
-    await page.click("dialog button", "Cancel task");
-    await reaches(ids.filler, "canceled");
-    await page.click("button", "Retry");
-    await page.shows("h1", "filler-51 queued");
-    assert.ok(!(await page.run(() => location.hash)).includes(ids.filler));
-  });
-  await step("drain shows the node's error, drains and resumes; a schedule pauses", async () => {
-    await page.go("nodes?search=node2");
-    await page.click("button", "Drain");
-    await page.click("dialog input");
-    await page.send("Input.insertText", { text: "é".repeat(150) });
-    await page.press("Enter");
-    await page.shows("dialog .callout", "The reason has 300 bytes");
-    await page.run(() => document.querySelector("dialog input").select());
-    await page.press(..."<b>fan", "Enter");
-    await page.shows("tbody", /node2 <b>fan drain(ing|ed)/);
-    await page.click("button", "Resume");
-    await page.shows(".notice", "accepts tasks again");
-    await page.shows("tbody", "node2 node=node2 alive");
-    await page.go("schedules");
-    await page.click("button", "Pause");
-    await page.shows("tbody", "paused nightly");
-  });
-}
-
 async function followsRoles(ids) {
   const [reader, user] = await Promise.all([token("read", "audit"), token("user", "ci")]);
   const page = await browser.open(`https://${API}/#/tasks/${ids.job}`);
@@ -281,11 +249,15 @@ async function followsRoles(ids) {
     await signIn(reader);
     await page.shows(".log", "5000 last");
     await page.click("[aria-label=Files] td a", "top.txt");
+    await page.shows(".file-view", /^x ?$/);
+    await page.click("[aria-label=Files] header a", "Download");
     assert.equal(await downloaded("top.txt"), "x\n");
     for (const route of [`tasks/${ids.job}`, `tasks/${ids.large}`, "nodes", "schedules"]) {
       await page.go(route);
       assert.equal(await page.text("main button"), "", route);
     }
+    await page.go(`tasks/${ids.retry}?read=r1.json`);
+    await page.shows("[aria-label=Values]", `run client compare ${ids.retry.slice(-12)} --read r1.json`);
     assert.ok(!page.requests.some((url) => url.includes(reader)));
     assert.deepEqual(await page.run(() => [localStorage.length, document.cookie]), [0, ""]);
   });
@@ -298,11 +270,14 @@ async function followsRoles(ids) {
       const options = { method: "POST", headers, body: JSON.stringify({ spec }) };
       return (await (await fetch("v1/tasks", options)).json()).task.id;
     }, user, { command: ["true"], ...unplaceable });
-    for (const [route, buttons] of [[`tasks/${own}`, "Cancel"], ["nodes", ""], [`tasks/${ids.job}`, ""]]) {
+    for (const [route, buttons] of [[`tasks/${own}`, "Hold Cancel"], ["nodes", ""], [`tasks/${ids.job}`, ""]]) {
       await page.go(route);
       assert.equal(await page.text("main button"), buttons, route);
     }
     await page.shows("main", "your own tasks only");
+    await page.go("tasks");
+    await page.click(".choices a", "Mine");
+    await page.shows(".task-list", new RegExp(`Run time queued true ${own.slice(-12)} ci .* 1 of 1$`));
     await page.go(`tasks/${ids.array}`);
     await page.shows(".failures", /^Member Result 2 failed exit 1 on node\d after \w+$/);
     assert.deepEqual(page.problems.filter((problem) => !/status of 401/.test(problem)), []);

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { eventually, step } from "./browser.mjs";
 import { showsWhole } from "./glance.mjs";
-import { isSound } from "./long-jobs.mjs";
+import { isSound } from "./layout.mjs";
 
 const RANKS = "[aria-label=Ranks] tbody";
 
