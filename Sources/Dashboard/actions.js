@@ -45,7 +45,8 @@ export function button(text, action) {
     current = { action, isBusy: false };
     return action.confirmation ? redraw() : perform(new FormData());
   };
-  return h("button", { type: "button", onclick, "aria-label": action.title }, text);
+  const isWaiting = current?.isBusy && "true";
+  return h("button", { type: "button", onclick, "aria-label": action.title, "aria-disabled": isWaiting }, text);
 }
 
 /** @param {FormData} form */

@@ -172,7 +172,7 @@ class Page {
     const point = await this.until(`${selector} with '${text}'`, (all, start, at) => {
       const element = [...document.querySelectorAll(all)].find((each) => each.textContent.startsWith(start));
       // A dialog may stay open briefly after its action shows, and would swallow the click.
-      if (document.querySelector("dialog[open]")?.contains(element) === false) return null;
+      if (document.querySelector("dialog[open]")?.contains(element) === false || element.ariaDisabled) return null;
       element.scrollIntoView({ block: "nearest" });
       const box = element.getBoundingClientRect();
       return { x: box.x + (at?.x ?? box.width / 2), y: box.y + (at?.y ?? box.height / 2) };
