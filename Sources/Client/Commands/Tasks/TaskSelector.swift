@@ -114,7 +114,7 @@ struct OpenTargets: ParsableArguments {
         for task in tasks where task.state == .running {
             guard let waiting = task.array?.counts[.queued], waiting > 0 else { continue }
             Output.notice(
-                "array \(CompactTaskTable.shortID(task.id)) counts as running, so its waiting members "
+                "array \(ShortID.of(task.id)) counts as running, so its waiting members "
                     + "(\(waiting)) are \(state == .running ? "included" : "left out; to include them, name it without --state")"
             )
         }
