@@ -20,14 +20,14 @@ import Testing
     {
         var spec = spec
         (spec.submitter, spec.name, spec.command) = (name, "train", ["python", "--key=SECRET"])
-        spec.resources.cpuMillis = 10
+        spec.resources = Resources(cpuMillis: 10, memoryBytes: 1 << 20)
         return spec
     }
 
     @Test func `a failure is told once, with the next command and without the arguments`() throws {
         let cluster = try cluster(3)
         cluster.end(try cluster.launch(owned(), as: task), code: 3)
-        cluster.pass(200)
+        cluster.pass(100)
         let text = try #require(cluster.service.texts.first)
         #expect(cluster.service.tried.count == 1 && !text.contains("SECRET"))
         #expect(text.hasPrefix("train (\(task.shortText)) has failed with exit code 3"))
@@ -81,7 +81,8 @@ import Testing
         #expect(cluster.service.texts.count == 1 && cluster.starts.count == 3)
     }
 
-    @Test func `a task near its limit says how to give it more, and again near the new one`() throws
+    @Test(.slow) func `a task near its limit says how to give it more, and again near the new one`()
+        throws
     {
         let cluster = try cluster()
         var spec = owned()
@@ -95,7 +96,8 @@ import Testing
         #expect(cluster.service.texts.count == 2)
     }
 
-    @Test func `another node sends if the task's node is gone, or cannot reach the service`() throws
+    @Test(.slow) func `another node sends if the task's node is gone, or cannot reach the service`()
+        throws
     {
         let cluster = try cluster(3)
         cluster.service.fails = { $0.node == 0 ? PostFailure("no answer") : nil }
@@ -133,7 +135,7 @@ import Testing
         #expect(cluster.service.accepted.count == 1)
     }
 
-    @Test func `no node posts during the pause that a service has asked for`() throws {
+    @Test(.slow) func `no node posts during the pause that a service has asked for`() throws {
         let cluster = try cluster(3)
         var busy = PostFailure(status: 429, "too many")
         busy.retryAfter = .seconds(150)
@@ -147,7 +149,7 @@ import Testing
         #expect(times[1] - times[0] >= .seconds(149))
     }
 
-    @Test func `a burst is summed up in one message that Discord would take`() throws {
+    @Test(.slow) func `a burst is summed up in one message that Discord would take`() throws {
         let cluster = try cluster()
         cluster.insert(1...80, at: 0) { _ in owned() }
         cluster.pass(20) { cluster.starts.count == 80 }
@@ -177,7 +179,7 @@ import Testing
         #expect(try cluster.node(0) { $0.table.records.allSatisfy { $0.sent[.end] == 1 } })
     }
 
-    @Test func `a schedule tells of its first failure and of its recovery`() throws {
+    @Test(.slow) func `a schedule tells of its first failure and of its recovery`() throws {
         let cluster = try cluster()
         cluster.jump(to: 100, second: 30, wait: 1)
         cluster.add(owned(FileCluster.scheduled()))
@@ -192,7 +194,7 @@ import Testing
             ])
     }
 
-    @Test func `a node that is down for a minute is told of, and so is its return`() throws {
+    @Test(.slow) func `a node that is down for a minute is told of, and so is its return`() throws {
         let cluster = try FileCluster(3)
         try cluster.notify("root", ofHealth: true)
         cluster.pass(90)

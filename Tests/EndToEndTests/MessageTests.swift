@@ -42,7 +42,7 @@ struct MessageTests {
         for fault in forbidden:403 revoked:404 archived:410 broken:500 moved:307; do
             client notify set "$URL/services/SECRET/${fault%:*}"
             exits 1 client notify test; said "answered ${fault#*:}"
-            client notify | grep "Last failure.*${fault#*:}"
+            client notify | grep "Last error.*${fault#*:}"
         done
         [ "$(wc -l <"$POSTS")" = 5 ]
         exits 1 client run --with-client client notify unset; said 'a task cannot'
@@ -54,7 +54,7 @@ struct MessageTests {
 
     /// Each task's program has a name that would mention everybody. Discord's first answer is 429.
     private static let deliveries = #"""
-        await sh -c 'client notify | grep "Last message: *[0-9]"'
+        await sh -c 'client notify | grep "Last sent: *[0-9]"'
         exits 3 client run --name attached sh -c 'exit 3'
         for row in ntfy:SECRET slack:services/SECRET mattermost:hooks/SECRET discord:api/webhooks/SECRET/busy; do
             client notify set "$URL/${row#*:}"

@@ -26,7 +26,7 @@ struct UpdateTests {
         client update held --hold | grep 'it is held'
         client why held | grep 'client update .*--release'
         client update test --first | grep 'goes ahead'
-        client why test | grep 'Latest start'
+        client why test | grep 'Starts by'
         client update sweep --max-parallel 1 | grep 'at most 1 member'
         exits 1 client update busy --hold; said 'has started'
         exits 1 client update busy --max-parallel 2; said 'no array'

@@ -164,7 +164,9 @@ import Testing
         #expect(try cluster.add(.release6)?.refusal != nil)
     }
 
-    @Test func `a task has a latest start only while those in its way have time limits`() throws {
+    @Test(.slow) func `a task has a latest start only while those in its way have time limits`()
+        throws
+    {
         let busy = try BusyCluster(1)
         let running = try busy.launch(BusyCluster.task(cores: 4, timeout: 100))
         busy.submit(BusyCluster.task(cores: 4, timeout: 200))
@@ -183,5 +185,18 @@ import Testing
         let bound = try #require(try latest())
         let seconds = try #require(busy.secondsUntilStart(of: last, within: 300))
         #expect(seconds > 200 && seconds <= bound.seconds)
+    }
+
+    @Test(.slow) func `a task behind its owner's array starts by its latest start`() throws {
+        let busy = try BusyCluster(2)
+        var sweep = BusyCluster.task(cores: 2, timeout: 3, on: 1)
+        (sweep.array, sweep.grace) = (ArraySpec(indices: MemberIndices(1...34)), .seconds(2))
+        busy.submit(sweep)
+        busy.run(for: 2)
+        let test = busy.submit(BusyCluster.task(cores: 2, on: 1))
+        let start = try busy.cluster.node(0) { $0.latestStart(of: test, at: busy.cluster.now) }
+        let bound = try #require(start) - busy.cluster.wallTime(of: 0)
+        let seconds = try #require(busy.secondsUntilStart(of: test, within: 200))
+        #expect(seconds > 20 && seconds <= bound.seconds)
     }
 }

@@ -72,7 +72,7 @@ import Testing
         #expect(try cluster.specs(of: task).allSatisfy { $0.timeLimit == .seconds(15) })
     }
 
-    @Test func `of two updates in a partition, the later one holds everywhere`() throws {
+    @Test(.slow) func `of two updates in a partition, the later one holds everywhere`() throws {
         let cluster = try FileCluster(3)
         let attempt = try cluster.launch(timed(40), as: task)
         let start = cluster.now
@@ -143,7 +143,7 @@ import Testing
         #expect(try cluster.specs(of: task).allSatisfy { $0.timeLimit == .seconds(60) })
     }
 
-    @Test func `every rank gets the limit`() throws {
+    @Test(.slow) func `every rank gets the limit`() throws {
         let cluster = try FileCluster.forRanks(3)
         var spec = FileCluster.ranked(2)
         spec.timeout = .seconds(15)
@@ -157,7 +157,7 @@ import Testing
         #expect(cluster.timeout(of: ranks[0], since: start) == 45)
     }
 
-    @Test func `a running chunk and the later ones get the limit for each member`() throws {
+    @Test(.slow) func `a running chunk and the later ones get the limit for each member`() throws {
         let cluster = try FileCluster(2)
         var spec = FileCluster.array(6, on: 1)
         spec.array?.chunkSize = 3

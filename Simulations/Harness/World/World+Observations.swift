@@ -35,16 +35,7 @@ extension World {
         case .claimDenied:
             counts.denials += 1
             if isStudy { log.claimAnswered(machine.index, at: now) }
-        case .taskChanged(let task):
-            noteRun(task, on: machine)
-            noteConfirmation(of: task, on: machine)
-            noteEnd(of: task, on: machine)
-            noteSight(of: task, on: machine)
-            noteDisowned(task, by: machine)
-            noteFolderRow(of: task, on: machine)
-            if isStudy { noteHold(of: task, on: machine) }
-            checkRanks(of: task, on: machine)
-            if !isStudy, ranks.owners[task] == nil { checkChange(of: task, on: machine) }
+        case .taskChanged(let task): noteChange(of: task, on: machine)
         case .stageEnded(let stage, let id, _):
             // Check that a daemon reports the duration of each stage of an attempt only once;
             // otherwise totals would count the stage twice.
@@ -78,6 +69,18 @@ extension World {
         case .memberChanged, .dropped, .leaseExtended, .votersChanged, .notice:
             break
         }
+    }
+
+    private func noteChange(of task: TaskID, on machine: Machine) {
+        noteRun(task, on: machine)
+        noteConfirmation(of: task, on: machine)
+        noteEnd(of: task, on: machine)
+        noteSight(of: task, on: machine)
+        noteDisowned(task, by: machine)
+        noteFolderRow(of: task, on: machine)
+        if isStudy { noteHold(of: task, on: machine) }
+        checkRanks(of: task, on: machine)
+        if !isStudy, ranks.owners[task] == nil { checkChange(of: task, on: machine) }
     }
 
     /// Checks a changed task only if it has ended or has files; checking all would be too slow.

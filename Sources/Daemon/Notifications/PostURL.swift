@@ -24,10 +24,8 @@ struct PostURL: Hashable, Sendable {
         else {
             throw InvalidInput("a URL starts with https:// or http://, as in https://ntfy.sh/TOPIC")
         }
-        guard
-            text.utf8.allSatisfy({ (0x21...0x7E).contains($0) && !#"\#"<>^`{|}"#.utf8.contains($0) }
-            )
-        else {
+        let unsafe = "\\#\"<>^`{|}".utf8
+        guard text.utf8.allSatisfy({ (0x21...0x7E).contains($0) && !unsafe.contains($0) }) else {
             throw InvalidInput(
                 "the URL has a space, a # or another character that needs %-encoding")
         }

@@ -156,6 +156,11 @@ package struct Allocation: Sendable {
         return timeoutDue.map { [.timer(.supervisor(.timedOut(id)), due: $0)] } ?? []
     }
 
+    /// Whether an update has outdated the timer that expires now.
+    func hasTime(at now: Instant, _ mutation: NodeMutation?) -> Bool {
+        now < timeoutDue ?? .distantFuture && !mutation.isOn(.keepsOldTimer)
+    }
+
     /// Gives the time limit to a timer inside the container.
     var timerInside: [Action] {
         spec.isSupervisedJob || spec.hasTimerInside

@@ -156,6 +156,21 @@ struct ContainerPreparer: Sendable {
         return .ends(report.neverRan(reason: reason, backoff: .zero).actions)
     }
 
+    /// Applies a task's updates; a task that is held before its program starts is queued again.
+    mutating func update(
+        _ allocation: inout Allocation, _ spec: TaskSpec, _ timeLimit: Duration?,
+        _ context: ExecutionContext
+    ) -> Result {
+        let timers = allocation.update(to: spec, timeLimit: timeLimit, at: context.now)
+        guard spec.isHeld, allocation.phase == .creating, !mutation.isOn(.startsHeldTasks) else {
+            return .goesOn(timers)
+        }
+        let result = giveBack(&allocation, AttemptReason.held, context)
+        guard case .goesOn(let actions) = result, actions.isEmpty else { return result }
+        // The runner is already creating the container.
+        return .goesOn([.supervisor(.end(allocation.id, because: .withdrawn))])
+    }
+
     /// Records the chosen checkpoint before the program starts, in case the daemon dies.
     func created(_ allocation: inout Allocation, _ context: ExecutionContext) -> Result {
         allocation.isCreated = true

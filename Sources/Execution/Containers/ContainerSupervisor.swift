@@ -52,7 +52,8 @@ package struct ContainerSupervisor: Sendable {
         case .thaw(let id): pause(id) { $0.thaw(&$1, table) }
         case .signal(let id, let signal): allocations[id]?.send(signal, at: context.wallTime) ?? []
         case .startIfReady(let task): startIfReady(task, context, table)
-        case .update(let id, let spec, let limit): update(id, to: spec, limit, context, table)
+        case .update(let id, let spec, let limit):
+            prepare(id) { $0.update(&$1, spec, limit, context) }
         case .preempt(let preemption): preempt(preemption, context, table)
         case .createIfRoom(let id): createIfRoom(id, context)
         case .giveBack(let id, let reason): prepare(id) { $0.giveBack(&$1, reason, context) }
@@ -116,10 +117,8 @@ package struct ContainerSupervisor: Sendable {
         case .graceEnded(let id): live(id).map { pauses.graceEnded($0, context) } ?? []
         case .creationOverdue(let id): creationOverdue(id, context, table, membership)
         case .roomOverdue(let id): prepare(id) { $0.roomOverdue(&$1, context, table, membership) }
-        case .timedOut(let id):
-            allocations[id]?.timeoutDue ?? .distantFuture <= context.now
-                || mutation.isOn(.keepsOldTimer)
-                ? end(id, because: .timedOut, context, table) : []
+        case .timedOut(let id) where allocations[id]?.hasTime(at: context.now, mutation) == true: []
+        case .timedOut(let id): end(id, because: .timedOut, context, table)
         case .storeOverdue(let id): endings.storeOverdue(id, context)
         case .copyOverdue(let id): endings.endCopyWait(id)
         }
@@ -289,21 +288,6 @@ package struct ContainerSupervisor: Sendable {
         let actions = allocation.run(context)
         allocations[allocation.id] = allocation
         return actions + stopIfDecided(allocation, context, table)
-    }
-
-    /// Applies a task's updates; a task that is held before its program starts is queued again.
-    private mutating func update(
-        _ id: ContainerID, to spec: TaskSpec, _ timeLimit: Duration?, _ context: ExecutionContext,
-        _ table: TaskTable
-    ) -> [Action] {
-        guard var allocation = live(id) else { return [] }
-        let timers = allocation.update(to: spec, timeLimit: timeLimit, at: context.now)
-        allocations[id] = allocation
-        guard spec.isHeld, allocation.phase == .creating, !mutation.isOn(.startsHeldTasks) else {
-            return timers
-        }
-        let returned = prepare(id) { $0.giveBack(&$1, AttemptReason.held, context) }
-        return returned.isEmpty ? end(id, because: .withdrawn, context, table) : returned
     }
 
     // MARK: Preemption

@@ -26,8 +26,6 @@ package struct StartForecast {
 
     /// The most tasks whose start is played; a task behind more gets no forecast.
     static let stepsMax = 4_096
-    /// How many chunks of an array stand before a later task of its submitter, for each node.
-    private static let chunksPerNode = 8
 
     private let target: TaskRecord
     private let nodes: [MemberInfo]
@@ -60,6 +58,7 @@ package struct StartForecast {
             }
         }
         let key = QueueKey(target.spec)
+        let offeredMax = TaskArrays.offersPerNode * membership.members.count
         for other in table.records
         where other.spec.priority >= key.priority && other.id != target.id {
             var count = QueuePosition.waitingCount(of: other, arrays, gate)
@@ -72,7 +71,8 @@ package struct StartForecast {
                 guard QueuePosition.order(of: other) < QueuePosition.order(of: target) else {
                     continue
                 }
-                if line == key { count = min(count, Self.chunksPerNode * nodes.count) }
+                // A later task waits only behind the chunks that are on offer.
+                if line == key { count = min(count, offeredMax) }
             }
             lines[line.submitter, default: []].append(Waiter(record: other, count: count))
         }

@@ -19,7 +19,7 @@ package struct TaskArrays: Sendable {
     /// How many chunks an array offers per reachable node, up to `Stealer.windowCount` in all.
     ///
     /// This lets nodes pick different chunks, while later tasks wait behind only a few chunks.
-    private static let offersPerNode = 8
+    package static let offersPerNode = 8
     /// The most chunks that all arrays offer together, not counting each array's first.
     static let offersMax = 2_048
     /// How many closed chunks' records may await collection before this node stops offering chunks.

@@ -58,16 +58,16 @@ struct NotifyShowCommand: AsyncParsableCommand {
                     "\(destination.format) at \(destination.origin)"
                 ),
                 (
-                    "Last message",
+                    "Last sent",
                     destination.lastSuccess.map { ClockZone.local.text($0) } ?? "none"
                 ),
                 (
-                    "Last failure",
+                    "Last error",
                     destination.lastFailure.map {
                         "\(ClockZone.local.text($0.time)) on node \($0.node): \($0.message)"
                     }
                 ),
-                ("Not yet sent", destination.waiting > 0 ? "\(destination.waiting)" : nil),
+                ("Unsent", destination.waiting > 0 ? "\(destination.waiting)" : nil),
             ])
         }
         Output.lines(Array(sections.joined(separator: [""])))

@@ -94,7 +94,7 @@ struct StatusPage {
             "\(ClockZone.local.text($0)) (\(DurationText.distance(to: $0, now: .now))), unless more is submitted"
         }
         return [
-            ("Waiting", wait.reason), ("Time left", wait.timeLeft), ("Latest start", start),
+            ("Waiting", wait.reason), ("Time left", wait.timeLeft), ("Starts by", start),
             ("Remedy", wait.remedy),
         ]
     }
