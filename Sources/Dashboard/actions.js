@@ -60,7 +60,7 @@ async function perform(form) {
     const effects = typeof outcome === "string" ? [{ in_effect: true, message: outcome }] : outcome;
     // What is not in effect stays in the dialog until the user has seen it.
     const isDone = effects.every(({ in_effect: isInEffect }) => isInEffect);
-    if (isDone) announce(effects.map(({ message }) => capitalize(message)).join(" "));
+    announce(isDone ? effects.map(({ message }) => capitalize(message)).join(" ") : "");
     current = isDone ? null : { action: attempt.action, isBusy: false, effects };
   } catch (cause) {
     const { isUnreachable, message } = asAPIError(cause);
