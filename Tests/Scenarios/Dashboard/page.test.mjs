@@ -8,7 +8,7 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer, request } from "node:http";
 import { json } from "node:stream/consumers";
 import { promisify } from "node:util";
-import { acts } from "./actions.mjs";
+import { acts, corrects } from "./actions.mjs";
 import { Browser, eventually, startDashboard, step } from "./browser.mjs";
 import { isTrueAtAGlance } from "./glance.mjs";
 import { showsGPUs } from "./gpus.mjs";
@@ -62,7 +62,8 @@ try {
   await isTrueAtAGlance(page, { api, submit, reaches, program }, ids);
   await showsResults(page, ids, { api, submit, reaches, program, shared: SHARED });
   await keepsOthersOut(page, ids);
-  await acts(page, ids, { api, submit, reaches });
+  await acts(page, ids, { api, reaches });
+  await corrects(page, { api, submit, reaches, unplaceable });
   await followsRoles(ids);
 } finally {
   otherSite.close();
