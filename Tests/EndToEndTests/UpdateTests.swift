@@ -60,7 +60,7 @@ struct UpdateTests {
         exits 1 client update plain --timeout 5s; said 'write \+5s'
         client status plain -o json | grep '"timeout_seconds" *: 3620'
         await client update chunk --timeout 1s
-        exits 124 client wait chunk_1
+        exits 143 client wait chunk_1; said 'run time of 1'
         client slurm scontrol update job "$(client slurm squeue -hn job -o %i)" TimeLimit=2
         exits 7 client wait job
         client cancel plain
