@@ -41,6 +41,13 @@ package struct OutputPattern: Equatable, Sendable {
         }
     }
 
+    /// Expands the pattern into the path that a batch script with these variables writes to.
+    package func path(forScriptWith settings: [String: String?]) -> String {
+        var variables = Variables(block: [])
+        for (name, value) in settings { variables[name] = value }
+        return path(for: variables)
+    }
+
     /// The existing paths that this pattern may have given an earlier job in `folder`.
     ///
     /// Only the text before a name's first unknown placeholder is compared.

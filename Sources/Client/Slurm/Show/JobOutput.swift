@@ -195,24 +195,15 @@ package struct JobOutput {
     ///
     /// An array's last member has the array's own number, but a retry does not show which is last.
     private static func paths(for pattern: String, of run: TaskView, in job: TaskView) -> [String] {
-        guard !pattern.contains("\\") else { return [pattern.filter { $0 != "\\" }] }
         let (array, index) = (JobNumber.of(run.member?.array ?? run.id), run.member?.index)
         let numbers = index.map { [JobNumber.of(member: $0, in: array, last: nil)] } ?? []
         return (numbers + [array]).map { number in
-            let counts: [Substring: Int] = [
-                "A": array, "a": Int(index ?? .max - 1), "j": number, "J": number, "n": 0, "t": 0,
-            ]
-            let texts: [Substring: String?] = [
-                "N": run.ranks?.first?.node ?? run.node, "s": "batch", "u": job.submitter,
-                "x": job[.name], "%": "%",
-            ]
-            return pattern.replacing(/%(\d*)(.)/) { match in
-                let (whole, width, letter) = match.output
-                let count = counts[letter].map {
-                    SlurmText.padded("\($0)", Int(UInt8(width) ?? 0), "0")
-                }
-                return count ?? texts[letter].flatMap { $0 } ?? String(whole)
-            }
+            OutputPattern(pattern)?.path(forScriptWith: [
+                "SLURM_JOB_ID": "\(number)", "SLURM_ARRAY_JOB_ID": "\(array)",
+                "SLURM_ARRAY_TASK_ID": index?.description, "SLURM_NODEID": "0", "SLURM_PROCID": "0",
+                "SLURMD_NODENAME": run.ranks?.first?.node ?? run.node,
+                "SLURM_JOB_USER": job.submitter, "SLURM_JOB_NAME": job[.name],
+            ]) ?? pattern
         }.distinct
     }
 }

@@ -102,11 +102,16 @@ struct TaskRetry: Sendable {
 
     /// Applies the user's option changes, and adds a notice per dropped constraint or resource.
     mutating func apply(_ changes: RetryChanges) throws(InvalidInput) {
-        let before = SpecView(spec)
+        let (before, resources) = (SpecView(spec), spec.resources)
         try changes.apply(to: &spec)
         // A Slurm job has timers of its own.
         if changes.view.timeoutSeconds != nil { spec.timeLimit = spec.timeout }
         let after = SpecView(spec)
+        if spec.isSupervisedJob, spec.resources != resources {
+            notices.append(
+                "the job's SLURM_* variables, its steps and squeue keep the resources of its #SBATCH "
+                    + "lines; to change those too, edit them and use sbatch")
+        }
         if changes.view.notBefore != nil { notices.removeAll { $0.contains("the start time") } }
         for (noun, list) in [("constraint", \SpecView.constraints), ("resource", \.resources)] {
             for old in before[keyPath: list] ?? [] where after[keyPath: list]?.contains(old) != true
