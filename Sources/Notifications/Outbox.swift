@@ -64,7 +64,7 @@ struct Outbox: Sendable {
 
     /// Takes over the limits from the latest delivery, by whichever node.
     ///
-    /// Times are bounded, so that a sender's wrong clock delays a message but a little.
+    /// No pause is longer than it was by its writer's clock, which may be far ahead.
     mutating func learn(_ delivery: Delivery, wall: WallTime, at now: Instant) {
         guard delivery != self.delivery else { return }
         if delivery.lastSuccess != self.delivery.lastSuccess || delivery.failure == nil {
@@ -72,8 +72,8 @@ struct Outbox: Sendable {
         }
         self.delivery = delivery
         let waits = [
-            min(delivery.debtEnd - wall - Self.interval * (Self.burstCount - 1), Self.interval),
-            min(delivery.quietEnd - wall, Self.quietMax),
+            min(delivery.debt(at: wall) - Self.interval * (Self.burstCount - 1), Self.interval),
+            min(delivery.quietEnd - max(wall, delivery.failure?.time ?? wall), Self.quietMax),
             min(delivery.lastSuccess.map { $0 + Self.gap - wall } ?? .zero, Self.gap),
         ]
         notBefore = now + waits.reduce(.zero, max)
@@ -117,10 +117,16 @@ struct Outbox: Sendable {
 }
 
 extension Delivery {
+    /// How long it takes until the messages so far are paid off.
+    fileprivate func debt(at wall: WallTime) -> Duration {
+        max(debtEnd - max(wall, lastSuccess ?? wall), .zero)
+    }
+
     /// Records a message that this node has delivered.
     mutating func succeeded(on node: NodeID, at wall: WallTime) {
-        let debt = min(max(debtEnd - wall, .zero), Outbox.interval * Outbox.burstCount)
+        let debt = min(debt(at: wall), Outbox.interval * Outbox.burstCount)
         (lastSuccess, sender, debtEnd) = (wall, node, wall + debt + Outbox.interval)
+        quietEnd = WallTime(milliseconds: 0)
     }
 
     /// Records a message that this node could not deliver.

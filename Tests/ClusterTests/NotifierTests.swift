@@ -135,6 +135,25 @@ import Testing
         #expect(cluster.service.accepted.count == 1)
     }
 
+    @Test func `a failure by a clock that was hours ahead delays no later message`() throws {
+        let cluster = try cluster()
+        func setClock(ahead lead: Duration) {
+            cluster[0].clockLead += lead
+            cluster.tell(0, .wallClock(cluster.wallTime(of: 0)))
+        }
+        setClock(ahead: .seconds(20_000))
+        cluster.service.fails = { _ in PostFailure(status: 503, "down") }
+        cluster.end(try cluster.launch(owned(), as: task), code: 1)
+        cluster.pass(5)
+        setClock(ahead: .seconds(-20_000))
+        cluster.service.fails = { _ in nil }
+        for number in 2...3 as ClosedRange<UInt64> {
+            cluster.end(try cluster.launch(owned(), as: FileCluster.task(number)), code: 1)
+            cluster.pass(20)
+        }
+        #expect(cluster.service.accepted.count == 2)
+    }
+
     @Test(.slow) func `no node posts during the pause that a service has asked for`() throws {
         let cluster = try cluster(3)
         var busy = PostFailure(status: 429, "too many")
