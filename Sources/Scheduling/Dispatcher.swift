@@ -118,7 +118,7 @@ package struct Dispatcher: Sendable {
         at now: Instant
     ) -> [Action] {
         scheduler.trackHolder(of: task, record, at: now)
-        if record?.state != .queued { dataWaits.forget(task) }
+        dataWaits.taskChanged(task, record)
         let passed = scheduler.volumes.observe(task, record, on: table.node)
         trackWait(of: task, record)
         guard let record else {
@@ -170,15 +170,16 @@ package struct Dispatcher: Sendable {
         let data = DataDelay(
             for: spec, parentOutputs: ParentOutputs.ofSingleTasks(for: spec, table),
             trees: content.trees.stored, imageBytes: content.images.missingBytes(of: spec.rootfs))
+        let attempt = table.record(owner)?.latestAttempt?.token
         if let tree = spec.dataTrees.first(where: content.trees.lacksRoom),
             Eligibility.anyPeerMayRun(spec, membership)
         {
-            dataWaits.begin(owner, spec, lackingRoomFor: tree, at: now)
+            dataWaits.begin(owner, spec, after: attempt, lackingRoomFor: tree, at: now)
         }
         var end = start + data.length(atMost: blindDataDelayMax)
         if dataWaits.holdsBack(owner) { end = max(end, now + DataWaits.renewal) }
         guard end > now, Eligibility.anyPeerMayRun(spec, membership) else { return }
-        dataWaits.begin(owner, spec, data, at: now)
+        dataWaits.begin(owner, spec, after: attempt, data, at: now)
         for task in tasks { scheduler.handle(.yielded(task, until: end), at: now) }
     }
 

@@ -28,6 +28,8 @@ package struct DataWaits: Sendable {
         /// The latest end of the wait for a node with the task's data: normally the time by which
         /// this node could have fetched the data itself.
         let end: Instant
+        /// The task's last attempt when the wait began.
+        let attempt: FencingToken?
         /// Whether the tree does not fit on this node's disk, so any node that has it is better.
         var lacksRoom = false
         /// Whether the wait has ended; it stays recorded, so that an array cannot wait twice.
@@ -94,25 +96,30 @@ package struct DataWaits: Sendable {
     /// Starts waiting for the nodes that have a task's or array's data to claim it.
     ///
     /// Each task or array waits at most once, and a multi-node task never does.
-    mutating func begin(_ task: TaskID, _ spec: TaskSpec, _ delay: DataDelay, at now: Instant) {
+    mutating func begin(
+        _ task: TaskID, _ spec: TaskSpec, after attempt: FencingToken?, _ delay: DataDelay,
+        at now: Instant
+    ) {
         guard let (tree, fetchTime) = delay.largest, !spec.spansNodes, waits[task] == nil,
             waits.count < Self.waitsMax, case let length = min(fetchTime, policy.dataDelayMax),
             length > policy.blindDataDelayMax
         else { return }
         waits[task] = Wait(
             tree: tree.digest, family: Self.family(of: tree, in: spec),
-            end: now + (mutation.isOn(.outwaitsFetch) ? policy.dataDelayMax : length))
+            end: now + (mutation.isOn(.outwaitsFetch) ? policy.dataDelayMax : length),
+            attempt: attempt)
         nextReview = nextReview ?? now + Self.reviewInterval
     }
 
     /// Delays a task for the maximum time, because its data set does not fit on this node.
     mutating func begin(
-        _ task: TaskID, _ spec: TaskSpec, lackingRoomFor tree: FileTree, at now: Instant
+        _ task: TaskID, _ spec: TaskSpec, after attempt: FencingToken?,
+        lackingRoomFor tree: FileTree, at now: Instant
     ) {
         guard !spec.spansNodes, waits[task] == nil, waits.count < Self.waitsMax else { return }
         waits[task] = Wait(
             tree: tree.digest, family: Self.family(of: tree, in: spec),
-            end: now + policy.dataDelayMax, lacksRoom: true)
+            end: now + policy.dataDelayMax, attempt: attempt, lacksRoom: true)
         nextReview = nextReview ?? now + Self.reviewInterval
     }
 
@@ -120,7 +127,13 @@ package struct DataWaits: Sendable {
     func holdsBack(_ task: TaskID) -> Bool { waits[task]?.isOver == false }
 
     /// Forgets a task that has been claimed or has ended.
-    mutating func forget(_ task: TaskID) { if !waits.isEmpty { waits[task] = nil } }
+    ///
+    /// A task whose node was lost still shows that claim, and a change must not restart its wait.
+    mutating func taskChanged(_ task: TaskID, _ record: TaskRecord?) {
+        guard !waits.isEmpty, record?.state != .queued else { return }
+        let attempt = record?.outcome == nil ? record?.latestAttempt?.token : nil
+        if attempt == nil || attempt != waits[task]?.attempt { waits[task] = nil }
+    }
 
     /// Stops leaving a task to the nodes that have its data if fetching the data here is now
     /// faster.
