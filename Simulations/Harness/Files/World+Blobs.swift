@@ -127,7 +127,9 @@ extension World {
                 rebootOne(machine)
             }
             tell(machine, .blobs(.outputsStored(id, outputs)))
-        case .dropFolder(let id): machine.blobs.folders[id] = nil
+        case .dropFolder(let id):
+            machine.blobs.folders[id] = nil
+            reportDisk(of: machine)
         case .snapshot(let snapshot, let id, _, _), .lend(let snapshot, let id, _, _):
             let result = takeSnapshot(snapshot, of: id, on: machine)
             if case .snapshot = command {
