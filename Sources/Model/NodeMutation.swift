@@ -179,7 +179,7 @@ package enum NodeMutation: String, MutationSwitch {
     /// Starts a task although this node knows that it is held.
     case startsHeldTasks
     /// Confirms a new time limit before it is on this node's disk.
-    case confirmsBeforeDisk
+    case confirmsUnstoredLimit
     /// Stops a task at its submitted time limit, although it has confirmed another.
     case keepsOldTimer
     /// Takes an array's current `--max-parallel` for the bound beyond which no chunk has started.

@@ -110,6 +110,17 @@ import Testing
         #expect(cluster.timeout(of: attempt, since: start) == 40)
     }
 
+    @Test(arguments: [nil, NodeMutation.confirmsUnstoredLimit])
+    func `a limit is not confirmed before it is on its node's disk`(mutation: NodeMutation?) throws
+    {
+        let cluster = try FileCluster(3, mutation: mutation)
+        _ = try cluster.launch(timed(10), as: task)
+        cluster[1].isDiskStuck = true
+        let update = try cluster.update(task) { $0.timeLimit = .seconds(40) }
+        let state = try cluster.effect(of: update, on: task).state
+        #expect(state == (mutation == nil ? .open : .inEffect))
+    }
+
     @Test func `a queued task starts with its new limit`() throws {
         let cluster = try FileCluster(2)
         let blocker = try cluster.block(1, with: 9)

@@ -22,7 +22,7 @@ import Testing
 
     @Test(arguments: [
         (NodeMutation.startsHeldTasks, "knows of the hold"),
-        (.keepsOldTimer, "although it has confirmed"), (.confirmsBeforeDisk, "confirmed"),
+        (.keepsOldTimer, "although it has confirmed"),
         (.endsArrayAtThrottle, "array"), (.marksBeforeSending, "no message has told"),
         (.collectsBeforeMessage, "no message has told"),
     ])

@@ -52,8 +52,7 @@ package struct ContainerSupervisor: Sendable {
         case .thaw(let id): pause(id) { $0.thaw(&$1, table) }
         case .signal(let id, let signal): allocations[id]?.send(signal, at: context.wallTime) ?? []
         case .startIfReady(let task): startIfReady(task, context, table)
-        case .update(let id, let spec, let limit):
-            prepare(id) { $0.update(&$1, spec, limit, context) }
+        case .update(let id, let new, let time): prepare(id) { $0.update(&$1, new, time, context) }
         case .preempt(let preemption): preempt(preemption, context, table)
         case .createIfRoom(let id): createIfRoom(id, context)
         case .giveBack(let id, let reason): prepare(id) { $0.giveBack(&$1, reason, context) }

@@ -33,7 +33,7 @@ package struct ClaimUpdates: Sendable {
                 // An earlier daemon wrote it, and perhaps only a peer has stored it.
                 known.round += known.round < .max ? 1 : 0
                 write = known
-            } else if !keepers.table.isStoring(record.id) || mutation.isOn(.confirmsBeforeDisk) {
+            } else if !keepers.table.isStoring(record.id) || mutation.isOn(.confirmsUnstoredLimit) {
                 known.isConfirmed = true
                 write = known
             }

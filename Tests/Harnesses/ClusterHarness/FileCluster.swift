@@ -23,6 +23,8 @@ final class FileCluster {
         /// The machine's ID, which changes when the disk is restored elsewhere.
         var identity: MachineID?
         var disk: [DurableSpace: [[UInt8]: [UInt8]]] = [:]
+        /// Whether writes never reach the disk.
+        var isDiskStuck = false
         var trees: Set<BlobDigest> = []
         /// The empty disk's capacity and the blob store's budget; if set, the store reports every
         /// change of usage.
@@ -284,6 +286,7 @@ final class FileCluster {
             }
             events.append(
                 (receiver, .received(bytes, from: FileCluster.address(index), via: channel)))
+        case .persist where machine.isDiskStuck: break
         case .persist(let writes, let ticket):
             for write in writes { write.apply(to: &machine.disk) }
             events.append((index, .persisted(ticket)))
