@@ -67,7 +67,7 @@ extension Node {
     ///
     /// It scans the whole table, so call it on a copy of the node.
     package func latestStart(of id: TaskID, at now: Instant) -> WallTime? {
-        StartForecast(of: id, table, dispatcher, membership, at: clock.wall.time(at: now))?.start()
+        LatestStart(table, dispatcher, membership, at: clock.wall.time(at: now)).time(of: id)
     }
 
     /// Where a recipient's messages go, and how the last ones went; `nil` if nowhere.

@@ -187,6 +187,33 @@ import Testing
         #expect(seconds > 200 && seconds <= bound.seconds)
     }
 
+    @Test(.slow) func `parents and a throttle count towards the latest start`() throws {
+        let busy = try BusyCluster(1)
+        func timed(after parent: TaskID? = nil) -> TaskSpec {
+            var spec = BusyCluster.task(timeout: 20)
+            spec.grace = .seconds(2)
+            spec.dependencies = parent.map { [Dependency(on: $0, .any)] } ?? []
+            return spec
+        }
+        func wait(of task: TaskID) throws -> Double? {
+            try busy.cluster.node(0) { $0.latestStart(of: task, at: busy.cluster.now) }
+                .map { ($0 - busy.cluster.wallTime(of: 0)).seconds }
+        }
+        var sweep = timed()
+        sweep.array = ArraySpec(indices: MemberIndices(1...3))
+        sweep.array?.parallelMax = 1
+        let (array, first) = (busy.submit(sweep), busy.submit(timed()))
+        let second = busy.submit(timed(after: first))
+        let third = busy.submit(timed(after: second))
+        let unbounded = busy.submit(timed(after: busy.submit(BusyCluster.task())))
+        busy.run(for: 2)
+        #expect((20...22).contains(try #require(try wait(of: array))))
+        #expect(try wait(of: unbounded) == nil)
+        let bound = try #require(try wait(of: third))
+        let seconds = try #require(busy.secondsUntilStart(of: third, within: 100))
+        #expect(seconds <= bound && bound <= 44)
+    }
+
     @Test(.slow) func `a task behind its owner's array starts by its latest start`() throws {
         let busy = try BusyCluster(2)
         var sweep = BusyCluster.task(cores: 2, timeout: 3, on: 1)

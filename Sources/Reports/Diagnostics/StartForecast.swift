@@ -1,18 +1,20 @@
-package import Gossip
-package import Model
-package import Scheduling
-package import Table
+import Gossip
+import Model
+import Scheduling
+import Table
 
 /// Plays the queue forward to find when a task starts at the latest.
 ///
 /// It assumes that every task uses its whole time limit, and that nothing more is submitted.
 /// Submitters take turns by priority and dominant share, and no task overtakes the one whose turn
 /// it is.
-package struct StartForecast {
+struct StartForecast {
     /// Tasks that wait, or an array's chunks.
     private struct Waiter {
         let record: TaskRecord
         var count: Int
+        /// Its place among its submitter's tasks.
+        let order: (Int32, Int64, WallTime, TaskID)
     }
 
     /// A task on one node.
@@ -28,6 +30,8 @@ package struct StartForecast {
     static let stepsMax = 4_096
 
     private let target: TaskRecord
+    /// The time until the target joins its queue.
+    private let delay: Duration
     private let nodes: [MemberInfo]
     private let capacity: Resources
     private let wall: WallTime
@@ -37,18 +41,15 @@ package struct StartForecast {
     /// How many of each submitter's tasks have started in the play.
     private var served: [String: Int] = [:]
 
-    /// Gathers what is in a task's way; `nil` if the task does not wait for its turn.
-    package init?(
-        of id: TaskID, _ table: TaskTable, _ dispatcher: Dispatcher, _ membership: Membership,
-        at wall: WallTime
+    /// Gathers what is in the way of a task that joins its queue after `delay`.
+    init(
+        of target: TaskRecord, after delay: Duration, _ table: TaskTable, _ dispatcher: Dispatcher,
+        _ membership: Membership, at wall: WallTime
     ) {
         let (arrays, gate) = (dispatcher.arrays, dispatcher.gate)
-        guard let target = table.record(id).flatMap({ table.record($0.queueID) }),
-            QueuePosition.waitingCount(of: target, arrays, gate) > 0
-        else { return nil }
         let holders = dispatcher.scheduler.holders
         let nodes = membership.members.filter { $0.mayStart(target.spec) }
-        (self.target, self.nodes, self.wall) = (target, nodes, wall)
+        (self.target, self.delay, self.nodes, self.wall) = (target, delay, nodes, wall)
         capacity = holders.capacity(of: membership)
         let keepers = RoomKeepers(holders: holders, table: table, membership: membership, now: wall)
         for (index, member) in nodes.enumerated() {
@@ -60,51 +61,59 @@ package struct StartForecast {
         let key = QueueKey(target.spec)
         let offeredMax = TaskArrays.offersPerNode * membership.members.count
         for other in table.records
-        where other.spec.priority >= key.priority && other.id != target.id {
+        where (delay > .zero || other.spec.priority >= key.priority) && other.id != target.id {
             var count = QueuePosition.waitingCount(of: other, arrays, gate)
             guard count > 0, nodes.contains(where: { $0.mayStart(other.spec) }) else { continue }
             let line = QueueKey(other.spec)
             if let array = other.spec.array {
                 count = (count + array.chunkSize - 1) / array.chunkSize
             }
-            if line.submitter == key.submitter {
+            if line.submitter == key.submitter, delay == .zero {
                 guard QueuePosition.order(of: other) < QueuePosition.order(of: target) else {
                     continue
                 }
                 // A later task waits only behind the chunks that are on offer.
                 if line == key { count = min(count, offeredMax) }
             }
-            lines[line.submitter, default: []].append(Waiter(record: other, count: count))
+            lines[line.submitter, default: []].append(
+                Waiter(record: other, count: count, order: QueuePosition.order(of: other)))
         }
-        lines[key.submitter, default: []].append(Waiter(record: target, count: 1))
-        lines = lines.mapValues {
-            $0.sorted { QueuePosition.order(of: $0.record) > QueuePosition.order(of: $1.record) }
-        }
+        lines = lines.mapValues { $0.sorted { $0.order > $1.order } }
     }
 
-    /// The latest start; `nil` if the task could start now, or one without a time limit is in its
-    /// way.
-    package func start() -> WallTime? {
+    /// The time until the latest start; `nil` if a task without a time limit is in the way.
+    func wait() -> Duration? {
         var (play, time) = (self, Duration.zero)
-        var steps = 0
-        while steps < Self.stepsMax, let (submitter, waiter) = play.next {
-            if play.place(waiter.record, at: time) {
-                guard waiter.record.id != target.id else { return time > .zero ? wall + time : nil }
-                play.remove(1, of: submitter)
-                steps += 1
-            } else if play.fitsOnceAllEnd(waiter.record),
-                let end = play.tenants.compactMap(\.end).min()
-            {
-                time = max(time, end)
-                play.tenants.removeAll { $0.end.map { $0 <= time } ?? false }
-            } else if waiter.record.id == target.id {
-                return nil
-            } else {
-                play.remove(waiter.count, of: submitter)
-                steps += 1
+        var (steps, isQueued) = (0, false)
+        while steps < Self.stepsMax {
+            if !isQueued, time >= delay {
+                play.queueTarget()
+                isQueued = true
             }
+            var next = isQueued ? nil : delay
+            if let (submitter, waiter) = play.next {
+                let isPlaced = play.place(waiter.record, at: time)
+                if isPlaced || !play.fitsOnceAllEnd(waiter.record) {
+                    guard waiter.record.id != target.id else { return isPlaced ? time : nil }
+                    play.remove(isPlaced ? 1 : waiter.count, of: submitter)
+                    steps += 1
+                    continue
+                }
+                next = ([next] + play.tenants.map(\.end)).compactMap { $0 }.min()
+            }
+            guard let next else { return nil }
+            time = max(time, next)
+            play.tenants.removeAll { $0.end.map { $0 <= time } ?? false }
         }
         return nil
+    }
+
+    private mutating func queueTarget() {
+        var order = QueuePosition.order(of: target)
+        if delay > .zero { order.2 = wall + delay }
+        let submitter = QueueKey(target.spec).submitter
+        lines[submitter, default: []].append(Waiter(record: target, count: 1, order: order))
+        lines[submitter]?.sort { $0.order > $1.order }
     }
 
     /// The submitter whose turn it is, and its next task.

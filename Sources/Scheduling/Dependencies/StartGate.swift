@@ -184,7 +184,7 @@ package struct StartGate: Sendable {
     }
 
     /// Whether a task still waits for this parent.
-    func awaits(_ task: TaskID, parent: TaskID) -> Bool {
+    package func awaits(_ task: TaskID, parent: TaskID) -> Bool {
         graph.awaits(task, parent: parent)
     }
 

@@ -64,7 +64,7 @@ struct TaskController: Sendable {
         if view.waiting != nil, try context.query.flag("forecast") {
             let wait = view.waiting
             view.waiting = try await scanner.run(on: { ($0, NodeDriver.now) }) { node, now in
-                wait?.addingLatestStart(of: subject.waiter(in: node), in: node, at: now)
+                wait?.addingLatestStart(of: subject, in: node, at: now)
             }
         }
         return try .json(view.shown(to: context.caller))
@@ -168,7 +168,7 @@ struct TaskController: Sendable {
             try await scanner.run(on: { ($0, NodeDriver.now) }) { node, now in
                 let task = subject.waiter(in: node)
                 let waiting = WaitView(of: task, in: node, at: now, for: caller)?
-                    .addingLatestStart(of: task, in: node, at: now)
+                    .addingLatestStart(of: subject, in: node, at: now)
                 let views = node.why(task, at: now).map {
                     WhyView(node: $0.name, reason: $0.reason, ahead: $0.ahead, waiting: waiting)
                 }
@@ -264,7 +264,7 @@ struct TaskController: Sendable {
 extension TaskSubject {
     /// The task whose wait to explain; an array member uses its chunk once that is claimed, and its
     /// array until then.
-    fileprivate func waiter(in node: Node) -> TaskID {
+    func waiter(in node: Node) -> TaskID {
         switch self {
         case .task(let id), .array(let id): return id
         case .member(let member):

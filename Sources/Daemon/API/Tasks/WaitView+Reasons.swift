@@ -24,10 +24,15 @@ extension WaitView {
         self.init(wait)
     }
 
-    /// Adds the latest start of a task that waits for room; it scans the table, so `node` must be
-    /// a copy.
-    func addingLatestStart(of task: TaskID, in node: Node, at now: Instant) -> WaitView {
-        let kinds: [WaitReason.Kind] = [.noRoom, .keptRoom, .turn, .ranks]
+    /// Adds the latest start of a task that waits for other tasks; it scans the table, so `node`
+    /// must be a copy.
+    func addingLatestStart(of subject: TaskSubject, in node: Node, at now: Instant) -> WaitView {
+        let task = subject.waiter(in: node)
+        // An array's latest start is that of its next member, which may be another.
+        if case .member(let member) = subject, task == member.chunk.array { return self }
+        let kinds: [WaitReason.Kind] = [
+            .noRoom, .keptRoom, .turn, .ranks, .parents, .startTime, .arrayLimit,
+        ]
         guard latestStart == nil, kinds.contains(where: { $0.rawValue == kind }) else {
             return self
         }
