@@ -21,6 +21,7 @@ struct QueuePosition {
     private var higherCount = 0
     private var rivals: [Rival] = []
     private var olderCount = 0
+    private var firstCount = 0
 
     /// The most submitters listed in `text`.
     private static let namesMax = 5
@@ -42,6 +43,8 @@ struct QueuePosition {
                 higherCount += count
             } else if QueueKey(other.spec).submitter != key.submitter {
                 equals[QueueKey(other.spec).submitter, default: 0] += count
+            } else if QueueKey(other.spec).isPut(before: key) {
+                firstCount += count
             } else if Self.order(of: other) < Self.order(of: task) {
                 olderCount += count
             }
@@ -69,6 +72,9 @@ struct QueuePosition {
             parts.append(
                 "submitters with a smaller share of the cluster than its submitter's "
                     + "\(Self.percent(ownShare)): \(names.joined(separator: ", "))")
+        }
+        if firstCount > 0 {
+            parts.append("\(Self.tasks(firstCount)) of the same submitter with --first")
         }
         if olderCount > 0 {
             parts.append("\(Self.tasks(olderCount, "older ")) of the same submitter")

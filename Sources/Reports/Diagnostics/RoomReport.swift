@@ -77,7 +77,7 @@ struct RoomReport {
     /// task has a higher priority or both tasks fit.
     func rival(on node: NodeID) -> TaskRecord? {
         guard let other = kept(on: node).flatMap(table.record), other.id != owner,
-            other.state == .queued,
+            other.state == .queued, !QueueKey(record.spec).isPut(before: QueueKey(other.spec)),
             record.spec.priority <= max(other.spec.priority, level(on: node)),
             let capacity = membership.member(node)?.metadata.capacity
         else { return nil }

@@ -77,7 +77,8 @@ package struct UpdateReport {
         case .first:
             let others = "\(spec.submitter ?? "its submitter")'s other tasks of its priority"
             return hasStarted
-                ? (.void, "it has started already") : (.inEffect, "it goes ahead of \(others)")
+                ? (.void, "it has started; it goes first if it is queued again")
+                : (.inEffect, "it goes ahead of \(others)")
         case .hold: return spec.isHeld ? hold : (.inEffect, "it is released")
         case .parallelMax:
             let limit = spec.array?.parallelMax ?? 0
