@@ -23,7 +23,9 @@ struct NewsText {
         let next =
             switch record.outcome?.kind {
             case .complete where hasFiles: "  client cp \(id): ."
-            case .failed where record.spec.array == nil && record.outcome?.reason.cause == nil:
+            case .failed
+            where record.spec.array == nil && record.outcome?.reason.cause == nil
+                && !record.hasTimedOut:
                 command("logs")
             default: command(isComplete ? "logs" : "status")
             }
@@ -76,7 +78,7 @@ struct NewsText {
         case (.canceled, _):
             return record.canceler.map { "was canceled by \(Self.oneLine($0))\(time)" }
                 ?? "was canceled, since a task that it waited for did not end as required"
-        case (.failed, .timedOut): return "was stopped at its time limit\(time)"
+        case (.failed, _) where record.hasTimedOut: return "was stopped at its time limit\(time)"
         case (.failed, .outOfMemory): return "ran out of memory\(time)"
         case (.failed, _) where record.spec.array != nil:
             return "has failed\(time): \(outcome.reason.message)"
@@ -95,5 +97,14 @@ struct NewsText {
                         || (0x2028...0x202E).contains($0.value)
                         ? " " : $0
                 }))
+    }
+}
+
+extension TaskRecord {
+    /// Whether the node, or a Slurm job's own timer, has stopped the task at its time limit.
+    var hasTimedOut: Bool {
+        if case .timedOut? = outcome?.reason.cause { return true }
+        return spec.timesItself && spec.array == nil
+            && outcome?.exit?.code == TaskSpec.jobTimeoutCode
     }
 }

@@ -120,7 +120,7 @@ struct TaskNews {
         else { return }
         let isBad = outcome.kind != .complete
         var wanted: NotifyEvents = isBad ? [.end, .fail] : .end
-        if case .timedOut = outcome.reason.cause { wanted.insert(.timeout) }
+        if record.hasTimedOut { wanted.insert(.timeout) }
         guard !events.isDisjoint(with: wanted), !isOwnersCancel else { return }
         let text = text
         add(.end, mark: 1, text.end, isBad: isBad, source: record.id)

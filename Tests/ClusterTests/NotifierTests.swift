@@ -70,6 +70,16 @@ import Testing
         #expect(told == (author == "ana" ? [] : [true]))
     }
 
+    @Test func `a Slurm job that its own timer has stopped is told as timed out`() throws {
+        let cluster = try cluster()
+        var spec = owned()
+        (spec.command, spec.notify) = ([TaskClient.supervisor, "job.sh"], .timeout)
+        spec.environment = ["MAGPIE_SLURM_LIMIT=60", "MAGPIE_SLURM_REQUEUES=1"]
+        cluster.end(try cluster.launch(spec, as: task), code: TaskSpec.jobTimeoutCode)
+        cluster.pass(10)
+        #expect(cluster.service.texts.map { $0.contains("stopped at its time limit") } == [true])
+    }
+
     @Test func `an array sends one message`() throws {
         let cluster = try cluster()
         cluster.submit(1, owned(FileCluster.array(3, on: 0)))

@@ -9,6 +9,9 @@ extension TaskSpec {
     /// Extra time in a chunk's timeout, on top of its members' timeouts and grace periods.
     package static let chunkTimeoutMargin: Duration = .seconds(10)
 
+    /// The exit code of a Slurm job that its supervisor has stopped at its time limit.
+    package static let jobTimeoutCode: Int32 = 191
+
     /// The variables that `JobSetting` defines, and the label that `squeue` shows.
     private static let (jobLimit, jobWarning, jobRequeues, jobMinutes) = (
         "MAGPIE_SLURM_LIMIT", "MAGPIE_SLURM_WARNING", "MAGPIE_SLURM_REQUEUES", "slurm.minutes"

@@ -35,7 +35,7 @@ package enum JobProgram {
     /// The signals that `srun` forwards to its tasks only, not to their children.
     package static let taskSignals = [SIGUSR1, SIGUSR2, SIGALRM]
     /// The supervisor's exit codes for a timeout or cancel that the node did not cause.
-    package static let (timeoutCode, canceledCode): (Int32, Int32) = (191, 192)
+    package static let (timeoutCode, canceledCode): (Int32, Int32) = (TaskSpec.jobTimeoutCode, 192)
     /// How long processes have between SIGTERM and SIGKILL.
     static let killWait: Duration = .seconds(30)
     /// How long a command from outside the job waits for a newly started supervisor to be ready.
