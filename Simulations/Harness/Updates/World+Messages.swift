@@ -78,22 +78,22 @@ extension World {
         }
     }
 
-    /// Records whether a task's end is due a message, as soon as a node shows the end.
+    /// Records whether a task's end is due a message, by each close time that a node has shown.
     func noteEnd(of task: TaskID, on machine: Machine) {
-        guard messages.isOn, messages.isDue[task] == nil, let number = clients.number(of: task),
+        guard messages.isOn, messages.isDue[task] != false, let number = clients.number(of: task),
             let record = machine.node?.record(of: task), let outcome = record.outcome,
             let closed = record.closed
         else { return }
         let spec = clients.jobs[number].spec
-        // By a clock that is behind, a task may end before its submitter has set a destination.
-        let since = machine.node?.ask {
-            $0.destination(of: Recipient(name: spec.submitter ?? ""))?.since
+        let recipient = Recipient(name: spec.submitter ?? "")
+        guard let since = machine.node?.ask({ $0.destination(of: recipient) })?.since else {
+            return
         }
         let isAsked = spec.notify.map { $0.contains(.end) } ?? (outcome.kind != .complete)
-        let isDue =
+        // By a clock that is behind, a task may end before its submitter has set a destination.
+        messages.isDue[task] =
             isAsked && outcome.kind != .canceled
-            && since.flatMap { $0 }.map { max(closed, record.submitted) > $0 + .seconds(5) } == true
-        messages.isDue[task] = isDue
+            && max(closed, record.submitted) > since + .seconds(5)
     }
 
     /// Runs until each end that is due a message has had one.
