@@ -212,6 +212,11 @@ struct JobPlan {
         guard let warning else { return }
         // Give the program at least 30 s to install its signal handler.
         let delay = max(minutes * 60 - warning.seconds, 30)
+        if delay > minutes * 60 - warning.seconds {
+            Output.notice(
+                "--signal comes \(minutes * 60 - delay) s before the time limit, so that the job has "
+                    + "\(delay) s to set its handler")
+        }
         self[.warning] = "\(warning.request)@\(delay)"
     }
 
