@@ -31,6 +31,8 @@ struct UpdateTests {
         exits 1 client update busy --hold; said 'has started'
         exits 1 client update busy --max-parallel 2; said 'no array'
         exits 1 client update busy --memory 1G; said 'client cancel .* && client retry --with-dependents --memory 1G'
+        exits 1 client update busy --memory 8000G; said 'no node is large enough'
+        exits 64 client update busy --memory much; said memory
         client cancel --name busy --state running
         client wait sweep
         [ "$(head -n 1 "$SHARED/order")" = test ]; [ "$(wc -l <"$SHARED/order")" = 4 ]

@@ -9,6 +9,7 @@ struct RetryTests {
     private static let files = [
         "mends_a_sweep", "spares_files_that_only_the_retry_has_seen", "resumes_with_new_code",
         "sends_the_environment_and_home", "refuses_what_it_cannot_send",
+        "explains_a_sweep_that_runs",
     ]
     private static let others = ["brings_dependents_back", "knows_a_job_by_its_number"]
 

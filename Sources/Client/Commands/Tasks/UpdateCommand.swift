@@ -60,6 +60,7 @@ struct UpdateCommand: AsyncParsableCommand {
             LifetimeArguments.notice(forTimeout: timeout?.trimmingPrefix("+").description))
         let ids = try await targets.tasks(connection)
         let words = resources.words
+        if !words.isEmpty { try await Self.checkRetry(with: words, connection) }
         try await connection.askOfEach(ids) { id in
             let task = try await connection.task(id)
             guard words.isEmpty else { throw try Self.restart(task, with: words, request, time) }
@@ -104,6 +105,20 @@ struct UpdateCommand: AsyncParsableCommand {
         }
     }
 
+    /// Refuses options with which a retry would not start, before anybody cancels a task for it.
+    private static func checkRetry(with words: [String], _ connection: Connection) async throws {
+        guard let wanted = try RetryArguments.parse(words).read()?.view else { return }
+        let nodes = try await connection.nodes()
+        let fits = nodes.contains {
+            wanted.cpus ?? 0 <= $0.cpus && wanted.memory ?? 0 <= $0.memory
+                && wanted.gpus ?? 0 <= $0.resources?[ResourceCounts.gpu]?.total ?? 0
+        }
+        guard !fits else { return }
+        throw ClientFailure(
+            "no node is large enough for \(Shell.line(words)), so nothing was changed; see: client nodes"
+        )
+    }
+
     /// The refusal to change resources in place, with the commands that do it.
     private static func restart(
         _ task: TaskView, with resources: [String], _ request: UpdateRequest,
@@ -116,9 +131,10 @@ struct UpdateCommand: AsyncParsableCommand {
             resources
             + (request.timeoutSeconds.map { ["--timeout", "\(Int($0.rounded(.up)))s"] } ?? [])
             + (request.priority.map { ["--priority", "\($0)"] } ?? [])
+        let subject = resources.contains("--at") ? "start times and resources" : "resources"
         let retry = Shell.line(["client", "retry", "--with-dependents"] + options + [id])
         return ClientFailure(
-            "resources do not change in place, so nothing was changed; to start the task over with "
+            "\(subject) do not change in place, so nothing was changed; to start the task over with "
                 + "them, run: \(task.isTerminal ? "" : "client cancel \(id) && ")\(retry)")
     }
 }
@@ -133,12 +149,13 @@ struct FixedResources: ParsableArguments {
     @Option(for: \.container.shmSize) var shmSize: String?
     @Option(for: \.resources) var resources: [String]
     @Option(for: \.constraints) var constraints: [String]
+    @Option(for: \.notBefore) var notBefore: String?
 
     /// The options as they were typed.
     var words: [String] {
         let single: KeyValuePairs = [
             "--cpus": cpus, "--memory": memory, "--pids": pids, "--gpus": gpus, "--disk": disk,
-            "--shm-size": shmSize,
+            "--shm-size": shmSize, "--at": notBefore,
         ]
         return single.flatMap { name, value in value.map { [name, $0] } ?? [] }
             + resources.flatMap { ["--resource", $0] }

@@ -45,6 +45,15 @@ package struct RetryRun {
             task = try await end(of: task, until: .now + grace + Self.endingMax)
         }
         // The node would refuse these too, but only after an upload or a search.
+        if current != nil, from == nil, !task.isTerminal, task.member == nil,
+            let failed = task.array?.failedIndices?.prefix(while: \.isNumber), !failed.isEmpty
+        {
+            let id = ShortID.of(task.id)
+            throw ClientFailure(
+                "array \(id) still runs. One member can run again now, apart from the sweep, as in "
+                    + "'client retry --current \(id)_\(failed)'. To keep one sweep, run: client wait "
+                    + "\(id); client retry --current \(id)")
+        }
         if takesDependents || current != nil && from == nil, !task.isTerminal {
             throw ClientFailure(
                 "task \(task.id) has not ended; wait for it with: client wait \(task.id), or cancel "

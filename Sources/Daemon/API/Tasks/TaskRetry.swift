@@ -156,7 +156,8 @@ struct TaskRetry: Sendable {
         guard task.isFinal else {
             return notices.append(
                 "array \(task.id) has not ended, so the retry's files will not include those of "
-                    + "its other members")
+                    + "its other members, and 'client compare' shows both only if you name both IDs"
+            )
         }
         if let count = task.array?.counts[.complete], count > 0 {
             spec.retried.append(
