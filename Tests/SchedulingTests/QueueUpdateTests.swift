@@ -121,6 +121,28 @@ import Testing
         #expect(Set(cluster.starts.map(\.id.task)).count == 12 && cluster.state(1) == .complete)
     }
 
+    @Test(arguments: [nil, NodeMutation.endsArrayAtThrottle])
+    func `a canceled array waits for members beyond its lowered throttle`(mutation: NodeMutation?)
+        throws
+    {
+        let cluster = try FileCluster(2, mutation: mutation)
+        var spec = FileCluster.array(6, on: 1)
+        spec.array?.parallelMax = 3
+        (spec.parallelCeiling, spec.resources.cpuMillis) = (6, 100)
+        cluster.submit(1, spec)
+        cluster.pass(5)
+        try cluster.update(task) { $0.parallelMax = 1 }
+        _ = cluster.reply(0, .cancel(task))
+        cluster.pass(1)
+        let (early, late) = (cluster.starts.dropLast(), try #require(cluster.starts.last))
+        for member in early { cluster.end(member, code: 143) }
+        cluster.pass(5)
+        #expect((cluster.state(1) == .canceled) == (mutation != nil))
+        cluster.end(late, code: 143)
+        cluster.pass(5)
+        #expect(cluster.state(1) == .canceled)
+    }
+
     @Test func `a held array finishes its running members, and starts no more`() throws {
         let cluster = try FileCluster(2)
         var spec = FileCluster.array(3, on: 1)

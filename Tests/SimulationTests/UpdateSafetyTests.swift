@@ -23,7 +23,7 @@ import Testing
     @Test(arguments: [
         (NodeMutation.startsHeldTasks, "knows of the hold"),
         (.keepsOldTimer, "although it has confirmed"),
-        (.endsArrayAtThrottle, "array"), (.marksBeforeSending, "no message has told"),
+        (.marksBeforeSending, "no message has told"),
         (.collectsBeforeMessage, "no message has told"),
     ])
     func `a broken rule is noticed within forty seeds`(mutation: NodeMutation, message: String) {
