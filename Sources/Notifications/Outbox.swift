@@ -10,7 +10,7 @@ struct Outbox: Sendable {
     static let gatherTime: Duration = .seconds(2)
     /// How long a node leaves news to each node before it; far longer than a post may take.
     static let turnTime: Duration = .seconds(45)
-    /// The least time between two messages. ntfy accepts one in 5 s, and Slack one a second.
+    /// The least time between two messages: ntfy accepts one in 5 s, and Slack one a second.
     static let gap: Duration = .seconds(5)
     /// After `burstCount` messages, one goes in this time: fewer than ntfy's 250 a day.
     static let interval: Duration = .seconds(420)
@@ -21,7 +21,7 @@ struct Outbox: Sendable {
     static let quietMax: Duration = .seconds(3_600)
     /// How long news is tried before it is dropped.
     static let patience: Duration = .seconds(86_400)
-    /// The longest message, in bytes. Discord takes 2,000 characters, with the markup.
+    /// The longest message, in bytes; Discord takes 2,000 characters, with the markup.
     static let sizeBytesMax = 1_500
 
     /// Each subject's news, and since when it waits.

@@ -5,7 +5,7 @@ import Testing
 
 @testable import Daemon
 
-/// Where a daemon may post messages. These tests open no socket.
+/// Where a daemon may post messages; these tests open no socket.
 @Suite struct PostRuleTests {
     private func refusal(_ url: String, allowing prefix: String, resolved ip: String? = nil) throws
         -> String?

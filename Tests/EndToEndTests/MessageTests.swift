@@ -52,7 +52,7 @@ struct MessageTests {
         [ "$({ client notify; client notify --json; } | grep -c SECRET)" = 0 ]
         """#
 
-    /// Each task's program has a name that would mention everybody. Discord's first answer is 429.
+    /// Each task's program has a name that would mention everybody; Discord's first answer is 429.
     private static let deliveries = #"""
         await sh -c 'client notify | grep "Last sent: *[0-9]"'
         exits 3 client run --name attached sh -c 'exit 3'

@@ -43,7 +43,7 @@ struct UpdateTests {
         exits 1 client update held --priority -1; said 'has ended'
         """#
 
-    /// The programs outlast their limits of 20 s. Each is updated at once, so as to be in time.
+    /// The programs outlast their limits of 20 s, and each is updated at once, so as to be in time.
     private static let moreTime = #"""
         program='echo up; sleep 22; echo past; exec sleep 3000'
         await logged $(client run -d --name plain --timeout 20s sh -c "$program") up

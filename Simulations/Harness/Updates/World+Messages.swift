@@ -50,7 +50,7 @@ extension World {
         run(until: now + 1_000_000_000)
     }
 
-    /// Answers a node's message. During the faults some fail, and some arrive but get no answer.
+    /// Answers a node's message; during the faults some fail, and some arrive but get no answer.
     func post(_ id: PostID, _ text: String, from machine: Machine) {
         let isOffline = machine.index == messages.offline
         let draw = isSafetyPhase ? messages.random.index(below: 8) : 7

@@ -1,7 +1,7 @@
 import Foundation
 import Model
 
-/// A message in the form that a service takes. Users' text in it mentions nobody.
+/// A message in the form that a service takes; users' text in it mentions nobody.
 struct MessageBody {
     private struct Slack: Encodable {
         let text: String

@@ -3,7 +3,7 @@ import ControlAPI
 import Hummingbird
 import Model
 
-/// Serves the routes by which callers say where their messages go. No reply has the URL.
+/// Serves the routes by which callers say where their messages go; no reply has the URL.
 struct NotifyController: Sendable {
     private let driver: NodeDriver
 

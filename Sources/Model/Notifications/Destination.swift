@@ -21,7 +21,7 @@ package struct Destination: Hashable, Sendable, CustomStringConvertible, CustomR
         case ntfy, slack, mattermost, discord
     }
 
-    /// The address. It is a secret, since whoever has it can post there.
+    /// The address, which is a secret, since whoever has it can post there.
     package var url: String
     /// The form of the body.
     package var format: Format

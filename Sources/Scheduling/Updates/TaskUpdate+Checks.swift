@@ -67,7 +67,7 @@ extension TaskUpdate {
 
 extension TaskSpec {
     /// Stamps `--first`, and drops the fields for updates and messages that are of no use, or that
-    /// some node would not understand. A resubmission keeps what the `known` spec has.
+    /// some node would not understand; a resubmission keeps what the `known` spec has.
     mutating func prepareForUpdates(known: TaskSpec?, mayUpdate: Bool, at wall: WallTime) {
         if firstSince != nil { firstSince = known?.firstSince ?? wall }
         if notify == .attached || notify == nil && known?.notify == .attached {
