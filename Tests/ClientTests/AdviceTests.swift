@@ -46,7 +46,8 @@ import Testing
             ("squeue -u a", "client list"), ("sbatch job.sh", "client slurm sbatch"),
             ("cancle 1", "client cancel"),
             ("schedule pasue a", "client schedule pause"), ("join a:1", "daemon join"),
-            ("updat x --memory 1G", "no such command: updat; see: client --help"),
+            ("updat x --memory 1G", "client update"),
+            ("amend x --memory 1G", "no such command: amend; see: client --help"),
             ("data frob --all", "no such command: data frob; see: client data --help"),
             ("help frob", nil), ("status a b", nil), ("list -o xml", nil),
         ] as [(String, String?)])
