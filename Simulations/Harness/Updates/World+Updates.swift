@@ -210,7 +210,9 @@ extension World {
     func checkOverdueContainers(of machine: Machine) {
         guard updates.isOn, machine.node?.hasLease == true,
             machine.frozenUntil + Self.stopDelayMax < now,
-            machine.pausedUntil + Self.stopDelayMax < now
+            machine.pausedUntil + Self.stopDelayMax < now,
+            // A daemon that has just started has not yet run the timers that are due.
+            machine.node?.nextDeadline ?? .distantFuture > machine.clock.local(at: now)
         else { return }
         for id in machine.runtime.ids where machine.runtime[id]?.phase == .running {
             guard let (container, limit) = enforced(id, on: machine), !container.isEnding,
