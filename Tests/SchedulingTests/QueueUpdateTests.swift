@@ -134,8 +134,9 @@ import Testing
         try cluster.update(task) { $0.parallelMax = 1 }
         _ = cluster.reply(0, .cancel(task))
         cluster.pass(1)
-        let (early, late) = (cluster.starts.dropLast(), try #require(cluster.starts.last))
-        for member in early { cluster.end(member, code: 143) }
+        let late = try #require(
+            cluster.starts.first { cluster.createdSpec(of: $0.id.task)?.chunk?.number == 2 })
+        for member in cluster.starts where member.id != late.id { cluster.end(member, code: 143) }
         cluster.pass(5)
         #expect((cluster.state(1) == .canceled) == (mutation != nil))
         cluster.end(late, code: 143)

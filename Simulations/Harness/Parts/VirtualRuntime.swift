@@ -385,7 +385,6 @@ package struct VirtualRuntime: Sendable {
             }
             var found = AdoptedContainer(id: id, state: state, endCause: container.endCause)
             found.devices = container.devices
-            found.followsTimeLimit = true
             return found
         }
     }

@@ -118,9 +118,10 @@ extension World {
             && (clients.jobs[number].spec.timeout != nil || limits.contains { $0 > .zero })
     }
 
-    /// Adds how long a container has run, which a real runner reads from the kernel.
+    /// Adds what a real runner finds out: how long a container has run, and that it has a limit file.
     func withAge(_ found: AdoptedContainer) -> AdoptedContainer {
         var found = found
+        found.followsTimeLimit = true
         found.age = updates.containers[found.id]?.started.map { .nanoseconds(now - $0) }
         return found
     }
