@@ -129,7 +129,8 @@ extension World {
             tell(machine, .blobs(.outputsStored(id, outputs)))
         case .dropFolder(let id):
             machine.blobs.folders[id] = nil
-            reportDisk(of: machine)
+            // A daemon measures its disk every 2 s; here no writer may be left to cause a report.
+            if !isSafetyPhase { reportDisk(of: machine) }
         case .snapshot(let snapshot, let id, _, _), .lend(let snapshot, let id, _, _):
             let result = takeSnapshot(snapshot, of: id, on: machine)
             if case .snapshot = command {
