@@ -21,7 +21,7 @@ package struct Destination: Hashable, Sendable, CustomStringConvertible, CustomR
         case ntfy, slack, mattermost, discord
     }
 
-    /// The address, which is a secret, since whoever has it can post there.
+    /// The URL, which is a secret because it grants permission to post.
     package var url: String
     /// The form of the body.
     package var format: Format

@@ -62,7 +62,7 @@ package struct LatestStart {
         return delay
     }
 
-    /// The time until a single task or a chunk has ended for good.
+    /// The time until a single task or a chunk reaches its final state.
     private mutating func end(of record: TaskRecord) -> Duration? {
         let spec = record.spec
         guard spec.array == nil, [.never, .onNodeLoss].contains(spec.restart),
