@@ -261,6 +261,7 @@ package struct Node: Sendable {
         perform(returns)
         perform(executor.keepHouse())
         dispatcher.updates.keepHouse(executor.supervisor)
+        if isRunning { perform(clock.compare(with: clockPanel, at: now)) }
         if isRunning { keepNotifier() }
         if isRunning { perform(content.keepHouse(replica.table, wall: wallTime, at: now)) }
         sendFutureMessages()

@@ -65,9 +65,11 @@ package struct Notifier: Sendable {
     // MARK: Requests
 
     /// Sets or removes a destination; the client is answered once this node's disk holds that.
+    ///
+    /// A first destination is told of the tasks that end from `start` on.
     package mutating func set(
-        _ destination: Destination?, of recipient: Recipient, for request: RequestID,
-        _ context: NotifyContext
+        _ destination: Destination?, of recipient: Recipient, since start: WallTime,
+        for request: RequestID, _ context: NotifyContext
     ) throws(Refusal) -> [Action] {
         let table = replica.table
         nextSend = context.now
@@ -87,7 +89,7 @@ package struct Notifier: Sendable {
                 "the cluster has reached its bound of \(DestinationTable.countMax / 2) destinations"
             )
         }
-        let since = table[recipient]?.since ?? context.wall
+        let since = table[recipient]?.since ?? start
         var delivery = Delivery()
         delivery.health = table[recipient] == nil ? 0 : table.delivery(to: recipient).health
         return replica.write(

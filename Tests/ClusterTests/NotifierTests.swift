@@ -164,6 +164,18 @@ import Testing
         #expect(cluster.service.accepted.count == 2)
     }
 
+    @Test func `a destination that is set by a clock which is ahead misses no end`() throws {
+        let cluster = try FileCluster(3)
+        cluster[0].clockLead = .seconds(20_000)
+        cluster.tell(0, .wallClock(cluster.wallTime(of: 0)))
+        try cluster.notify()
+        cluster[0].clockLead = .zero
+        cluster.pass(15)
+        cluster.end(try cluster.launch(owned(), as: task), code: 1)
+        cluster.pass(100)
+        #expect(cluster.service.accepted.count == 1)
+    }
+
     @Test(.slow) func `no node posts during the pause that a service has asked for`() throws {
         let cluster = try cluster(3)
         var busy = PostFailure(status: 429, "too many")

@@ -196,6 +196,35 @@ import Testing
         #expect(status.state == .failed && status.reason.contains("\(parent) was removed"))
     }
 
+    @Test(arguments: [nil, ""])
+    func `a task that has run outlives a collected parent, or keeps its outputs`(upload: String?)
+        throws
+    {
+        let cluster = try FileCluster(1)
+        var spec = FileCluster.spec()
+        spec.restart = .always
+        spec.dependencies = [Dependency(on: parent, .success, upload: upload)]
+        spec.dependencies[0].birth = BirthDot(origin: BootID(99), sequence: 1)
+        cluster.insert(2...2, at: 0) { _ in spec }
+        var row = AttemptRow(
+            token: FencingToken(generation: 1, index: 1), session: SessionID(9),
+            node: TableBench.id(5), phase: .complete)
+        (row.started, row.ended) = (cluster.wallTime(of: 0), cluster.wallTime(of: 0))
+        row.reason = OutcomeReason("", outputs: AttemptOutputs(files: FileCluster.tree(1)))
+        cluster.drive(0) { node, emit in
+            node.act(at: cluster.now, emit: emit) {
+                $0.table(.writeAttempt(FileCluster.task(2), row))
+            }
+        }
+        var births = DotSet()
+        births.insert(Dot(origin: 99, sequence: 1))
+        try cluster.tellCollected(births, from: 0, to: 0)
+        cluster.run(for: .seconds(10))
+        let status = try cluster.status(FileCluster.task(2), at: 0)
+        #expect(status.state == (upload == nil ? .running : .failed))
+        #expect(upload == nil || status.outputs.files == FileCluster.tree(1))
+    }
+
     @Test func `a returning node that first sees the parent collected fails nothing`() throws {
         let cluster = try FileCluster(3, isReadable: true)
         var spec = FileCluster.plain(on: 0)

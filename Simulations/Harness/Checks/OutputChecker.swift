@@ -123,11 +123,13 @@ package struct OutputChecker: Sendable {
     /// Checks outputs that a node took from an attempt's row instead of from the outcome in the
     /// lock.
     ///
-    /// The task must be canceled or lost, and one of its attempts must have stored those outputs.
+    /// The task must be canceled, lost or failed for a collected parent, and one of its attempts must
+    /// have stored those outputs.
     private func problem(withOutputsFromRowIn status: TaskStatus) -> String? {
-        guard status.state == .canceled || status.state == .lost || status.isCanceledMember else {
-            return "its outputs are not those of its close"
-        }
+        guard
+            status.state == .canceled || status.state == .lost || status.isCanceledMember
+                || status.reason.contains("was removed from the history")
+        else { return "its outputs are not those of its close" }
         let shown = status.outputs
         let isStored = attempts.contains { id, attempt in
             id.task == status.id

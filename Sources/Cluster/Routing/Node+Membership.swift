@@ -104,6 +104,7 @@ extension Node {
         lock(.ringChangesKnown(membership.ringChangesFingerprint))
         guard let peers = update.changedPeers else { return }
         images(.peers(peers))
+        perform(clock.compare(with: clockPanel, at: now))
         let running = executor.supervisor.claims { $0.phase == .running }
         perform(executor.logs.peersChanged(running: running, at: now))
     }

@@ -48,7 +48,9 @@ extension Node {
                     filter, of: submitter, by: author, for: id, admission, &queryCounter))
         case .setDestination(let recipient, let destination):
             if lifecycle.hasHandedOver { throw .leavingNode }
-            perform(try notifier.set(destination, of: recipient, for: id, notifyContext))
+            let since = clock.cautiousTime(at: now)
+            perform(
+                try notifier.set(destination, of: recipient, since: since, for: id, notifyContext))
         case .testDestination(let recipient):
             perform(try notifier.test(recipient, for: id, notifyContext))
         case .changeLimits(let change):

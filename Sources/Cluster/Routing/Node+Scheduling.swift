@@ -153,10 +153,14 @@ extension Node {
         where dispatcher.scheduler.stealer.knows(task) { reconsider(task) }
     }
 
-    mutating func checkClocks() {
-        var panel = ClockPanel(
+    var clockPanel: ClockPanel {
+        ClockPanel(
             of: id, reachable: content.features.peers(with: .schedules), voters: lock.voters,
             hasOtherMembers: !membership.isLastMember)
+    }
+
+    mutating func checkClocks() {
+        var panel = clockPanel
         panel.awaitsPeers =
             now - lifecycle.started < ClockReadings.lifetime && membership.otherMemberCount > 1
         let own = wallTime

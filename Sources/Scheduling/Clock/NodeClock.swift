@@ -8,6 +8,7 @@ package struct NodeClock: Sendable {
     package private(set) var wall: WallClock
     /// Tracks the time that most nodes' clocks have passed.
     package var agreement: ClockAgreement
+    private var watch = ClockWatch()
     /// Whether this node has `FeatureLevel.schedules`.
     private let isCompared: Bool
 
@@ -30,8 +31,22 @@ package struct NodeClock: Sendable {
         agreement.disagreement(own: wall.time(at: now), at: now)
     }
 
+    /// A time that has passed even if this node's clock is ahead of the others.
+    package func cautiousTime(at now: Instant) -> WallTime {
+        watch.cautiousTime(own: wall.time(at: now), at: now)
+    }
+
+    /// How far this node's clock is ahead of most others; `nil` if they agree within a minute.
+    package func lead(at now: Instant) -> Duration? { watch.lead(of: wall.time(at: now), at: now) }
+
+    /// Compares the clock with those of a few peers, if that is due; call it every few seconds.
+    package mutating func compare(with panel: ClockPanel, at now: Instant) -> [Action] {
+        watch.poll(panel.peers, own: wall.time(at: now), at: now)
+    }
+
     /// Takes a new reading of the wall clock.
     package mutating func set(_ wallTime: WallTime, at now: Instant) {
+        watch.clockRead(jump: wallTime - wall.time(at: now))
         agreement.clockRead(jump: wallTime - wall.time(at: now), at: now)
         wall = WallClock(wallTime, at: now)
     }
@@ -41,6 +56,9 @@ package struct NodeClock: Sendable {
     {
         guard isCompared, let message = try? ClockMessage(decoding: bytes) else {
             return [.drop("malformed payload")]
+        }
+        if case .answer(let time, let sent) = message {
+            watch.record(time, of: peer, asked: sent, at: now)
         }
         return agreement.received(message, from: peer, own: wall.time(at: now), at: now)
     }

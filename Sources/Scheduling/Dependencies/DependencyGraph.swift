@@ -29,6 +29,11 @@ struct DependencyGraph: Sendable {
         /// How many parents the dependent still waits for.
         var awaitedCount = 0
         var state = State.waiting
+        /// Whether the task has started once, which proves that its dependencies were met.
+        var hasStarted = false
+
+        /// Whether the task can run again without its parents' records.
+        var outlivesParents: Bool { hasStarted && dependencies.allSatisfy { $0.upload == nil } }
     }
 
     /// The conditions that one dependent places on one parent.
@@ -89,6 +94,9 @@ struct DependencyGraph: Sendable {
             untrack(task, &changes)
             if !wanted.isEmpty { track(task, wanted, table, &changes) }
         }
+        if !wanted.isEmpty, record?.attempts.contains(where: { $0.started != nil }) == true {
+            dependents[task]?.hasStarted = true
+        }
         if record == nil {
             parentCollected(task, &changes)
         } else if edges[task] != nil {
@@ -119,6 +127,7 @@ struct DependencyGraph: Sendable {
         switch dependents[task]?.state {
         case .waiting, nil: .waiting
         case .met: .met
+        case .parentCollected where dependents[task]?.outlivesParents == true: .met
         case .never(let parent, let kind, _): .never(TaskOutcome(parent: parent, endedAs: kind))
         case .parentCollected(let parent): .parentCollected(TaskOutcome(collectedParent: parent))
         }

@@ -5,9 +5,10 @@ extension TaskRecord {
     /// last attempt that ran.
     ///
     /// The node that closes a canceled or lost task may not know of that attempt, and then records
-    /// no outputs. This property fills them in from the attempt's row.
+    /// no outputs. Nor does a node that fails a task without claiming it, as for a collected parent.
+    /// This property fills them in from the attempt's row.
     package var outcomeWithOutputs: TaskOutcome? {
-        guard var outcome, outcome.isCancel || outcome.kind == .lost,
+        guard var outcome, outcome.isCancel || outcome.kind == .lost || isFailedUnclaimed,
             outcome.reason.outputs.isEmpty,
             let row = attempts.last(where: { $0.started != nil })
         else { return outcome }
@@ -20,6 +21,10 @@ extension TaskRecord {
         outputs.isFromRow = true
         outcome.reason = OutcomeReason(outcome.reason.text, outputs: outputs)
         return outcome
+    }
+
+    private var isFailedUnclaimed: Bool {
+        outcome?.kind == .failed && close?.token == nil && !spec.dependencies.isEmpty
     }
 }
 
