@@ -26,6 +26,8 @@ package enum PacketInspection {
         case .clock(let bytes): return "clock, \(bytes.count) bytes"
         case .data(let bytes): return "data sets, \(bytes.count) bytes"
         case .destinations(let bytes): return "destinations, \(bytes.count) bytes"
+        case .usageTotals(let bytes): return "usage totals, \(bytes.count) bytes"
+        case .acceptGPUs: return "accept GPUs"
         case .limits(let bytes): return "limits, \(bytes.count) bytes"
         case .nodeUse(let bytes): return "node use, \(bytes.count) bytes"
         case .drain(let bytes):

@@ -30,6 +30,9 @@ package struct Node: Sendable {
     var warnings: OperatorWarnings
     var notifier: Notifier
     var troubleWatch = TroubleWatch()
+    var gpuCount: GPUCount
+    var usage: UsageLedger
+    var usageSurvey = UsageSurvey()
 
     // Shared state, and the routing between components.
     var clock: NodeClock
@@ -94,6 +97,10 @@ package struct Node: Sendable {
         notifier = Notifier(
             node: id, restored: boot.image, mutation: configuration.mutation, seed: boot.seed,
             at: now)
+        gpuCount = GPUCount(restored: boot.image)
+        usage = UsageLedger(
+            restored: boot.image, table, boot.containers, mutation: configuration.mutation,
+            wall: boot.wallTime, at: now)
         self.random = random
         // Only index the data sets; no tree is known to be stored yet, so no action is needed.
         _ = content.pinData(wall: wallTime, at: now)
@@ -156,6 +163,7 @@ package struct Node: Sendable {
         next.bringForward(to: timers.next)
         next.bringForward(to: clock.agreement.nextStep)
         next.bringForward(to: dispatcher.nextDeadline)
+        next.bringForward(to: usageSurvey.nextDeadline)
         if isRunning { next.bringForward(to: notifier.nextDeadline) }
         return next
     }
@@ -191,6 +199,8 @@ package struct Node: Sendable {
         case .systemFilesChecked(let missing):
             let (tasks, next) = dispatcher.scheduler.systemFiles.checked(missing: missing)
             perform(next + (isRunning ? tasks.map { .reconsider($0) } : []))
+        case .userChecked(let user, let mismatch): userChecked(user, mismatch)
+        case .gpusCounted(let count): changeGPUCount { $0.found(count) }
         case .portFound(let id, let port): dispatcher.ranks.found(port: port, for: id, at: now)
         case .pressure(let pressure): dispatcher.scheduler.pressureReported(pressure)
         case .housekeeping: keepHouse()
@@ -202,12 +212,9 @@ package struct Node: Sendable {
             dispatcher.scheduler.measured(uses, executor.supervisor, clock.wall, at: now)
         case .devicesChanged(let offer): devicesChanged(offer)
         case .gpusRead(let readings):
-            executor.supervisor.gpusRead(readings)
+            executor.supervisor.gpusRead(readings, at: now)
             dispatcher.scheduler.wake()
-        case .faultsChanged(let faults):
-            configuration.faults = faults
-            reconfigure()
-            reviewCandidates()
+        case .faultsChanged(let faults): updateFaults(ofDriver: faults)
         case .deadlineReached: deadlineReached()
         }
     }
@@ -233,6 +240,7 @@ package struct Node: Sendable {
         while let timer = timers.popDue(at: now) { expired(timer) }
         if isDue(clock.agreement.nextStep) { checkClocks() }
         dispatcher.deadlineReached(at: now)
+        if isDue(usageSurvey.nextDeadline) { perform(usageSurvey.expire(at: now)) }
     }
 
     private mutating func keepHouse() {
@@ -242,6 +250,8 @@ package struct Node: Sendable {
             executor.queries.history.record([], at: wallTime)
         }
         perform(dispatcher.scheduler.systemFiles.recheck())
+        if isRunning, !isSuspended { checkMachine() }
+        if isRunning { keepUsage() }
         perform(dispatcher.limits.retryWrites(at: now))
         for task in dispatcher.scheduler.volumes.waiting(in: table) where isRunning {
             reconsider(task)
@@ -261,7 +271,6 @@ package struct Node: Sendable {
         perform(returns)
         perform(executor.keepHouse())
         dispatcher.updates.keepHouse(executor.supervisor)
-        if isRunning { perform(clock.compare(with: clockPanel, at: now)) }
         if isRunning { keepNotifier() }
         if isRunning { perform(content.keepHouse(replica.table, wall: wallTime, at: now)) }
         sendFutureMessages()
@@ -276,47 +285,6 @@ package struct Node: Sendable {
             perform(lifecycle.expired(timer, replica, lock, membership))
         case .admin(.admin(let timer)): perform(admin.expired(timer, membership, lock, at: now))
         }
-    }
-
-    /// Updates the node's capacity and devices; running containers keep their devices.
-    private mutating func devicesChanged(_ offer: DeviceOffer) {
-        configuration.capacity.counts = offer.counts
-        configuration.devices = offer.devices
-        configuration.labels = offer.labels ?? configuration.labels
-        reconfigure()
-        for id in executor.supervisor.devicesChanged(offer) {
-            execute(.container(id, .declined("the node's devices have changed")))
-        }
-        reviewCandidates()
-    }
-
-    private mutating func reconfigure() {
-        dispatcher.scheduler.reconfigure(configuration)
-        let announcement = lifecycle.drain.advertise(configuration.metadata, in: membership)
-        // A node that has left must not sign new metadata.
-        if membership.member(id)?.state != .left { perform(announcement) }
-    }
-
-    private mutating func reviewCandidates() {
-        guard isRunning else { return }
-        reconsiderOpenTasks()
-        dispatcher.scheduler.wake()
-    }
-
-    private mutating func announceTroubles() {
-        // A node that has sent its leave message must not sign new metadata.
-        guard lifecycle.phase == .active || lifecycle.isHandingOver, !membership.isProving,
-            let own = membership.member(id), own.state == .alive
-        else { return }
-        troubleWatch.update(
-            isDiskFull: dispatcher.scheduler.stealer.pressure?.isDiskFull == true, membership, lock,
-            executor.lease, lifecycle, at: now)
-        let missing =
-            dispatcher.scheduler.systemFiles.missingForQueued
-            + dispatcher.scheduler.volumes.announcements(in: table)
-        let actions = troubleWatch.announce(
-            troubles(at: now), missingFiles: missing, in: own.metadata, at: now)
-        perform(actions)
     }
 
     // MARK: Before and after each event
@@ -346,6 +314,8 @@ package struct Node: Sendable {
         executor.supervisor.endAdoption()
         perform(executor.lease.armGuardIfSafe(executor.supervisor))
         reconsiderOpenTasks()
+        perform(dispatcher.scheduler.users.keepHouse(at: now))
+        keepUsage()
         perform(warnings.started(membership))
         gossip(.voters(lock.voters))
         // Replay the lock's key-ring changes, in case the node crashed before saving them all.

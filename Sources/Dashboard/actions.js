@@ -4,7 +4,7 @@ import { asAPIError, post } from "./api.js";
 import { h } from "./dom.js";
 import { redraw } from "./frame.js";
 import { refresh } from "./poll.js";
-import { isAdmin, mayChange } from "./session.js";
+import { mayChange, runsQueue } from "./session.js";
 import { isUp } from "./states.js";
 import { capitalize } from "./text.js";
 import { callout } from "./widgets.js";
@@ -114,7 +114,7 @@ const DEADLINES = [
  * @param {ClusterNode} node
  */
 export function nodeButton(node) {
-  if (!isAdmin() || !isUp(node)) return null;
+  if (!runsQueue() || !isUp(node)) return null;
   if (node.drain) {
     return button("Resume", {
       title: `Resume node ${node.name}`,
@@ -146,7 +146,7 @@ export function nodeButton(node) {
  * @param {Schedule} schedule
  */
 export function scheduleButton(schedule) {
-  if (!mayChange(schedule) || schedule.state === "removed") return null;
+  if (!(mayChange(schedule) || runsQueue()) || schedule.state === "removed") return null;
   const [verb, result] = schedule.state === "paused" ? ["resume", "active"] : ["pause", "paused"];
   return button(capitalize(verb), {
     title: `${capitalize(verb)} schedule ${schedule.name}`,

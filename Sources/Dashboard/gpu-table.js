@@ -3,7 +3,7 @@
 import { h } from "./dom.js";
 import { link } from "./route.js";
 import { sortedTable } from "./table.js";
-import { bytes } from "./text.js";
+import { bytes, duration } from "./text.js";
 import { meter, panel, remark, taskLink } from "./widgets.js";
 
 /** @typedef {Card & { node: ClusterNode }} Row */
@@ -33,8 +33,10 @@ export function gpuPanel(nodes) {
       ? h("span.muted", `– of ${bytes(memory)}`)
       : gauge(used, memory, (part, whole) => `${bytes(part)} of ${bytes(whole)}`)), ({ used }) => used],
     ["Use", "resource", ({ percent }) => gauge(percent, 100, (value) => `${value}%`), ({ percent }) => percent],
-    ["Used by", "", ({ task, outside, busy }) => [
+    ["Used by", "", ({ task, submitter, idle_seconds: idle, outside, busy }) => [
       task ? taskLink(task) : busy ? "other programs" : h("span.muted", "free"),
+      submitter && ` of ${submitter}`,
+      idle !== undefined && h("div.muted", `idle for ${duration((idle - idle % 60) * 1000)}`),
       outside && h("div.muted", outside),
     ], ({ task, busy }) => Number(Boolean(task) || busy)],
   ];

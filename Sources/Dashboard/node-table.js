@@ -3,7 +3,7 @@
 import { nodeButton } from "./actions.js";
 import { h } from "./dom.js";
 import { link } from "./route.js";
-import { isAdmin } from "./session.js";
+import { runsQueue } from "./session.js";
 import { badge, isMember, isUp, nodeState } from "./states.js";
 import { sortedTable, table } from "./table.js";
 import { bytes, number } from "./text.js";
@@ -75,7 +75,7 @@ export function nodeTable(nodes, all, pageSize) {
     ["Memory", "resource", (node) => gauge(node, "memory"), reserved("memory")],
     isMixed && ["Version", "small muted", (node) => node.version, (node) => node.version],
     nodes.some(countedResources) && ["Other", "short", countedResources, countedResources],
-    isAdmin() && ["Action", "action", nodeButton],
+    runsQueue() && ["Action", "action", nodeButton],
   ];
   const shown = columns.flatMap((column) => (column ? [column] : []));
   const keyOf = (/** @type {ClusterNode} */ node) => node.id;

@@ -12,7 +12,8 @@ export const isServedByClient = location.protocol !== "https:";
 /** @returns {import("./poll.js").Polled<Access>} */
 export const access = () => poll("v1/access", 30_000);
 
-export const isAdmin = () => access().data?.role === "admin";
+/** Whether the caller may drain nodes, and stop or update anyone's tasks and schedules. */
+export const runsQueue = () => access().data?.role === "admin" || Boolean(access().data?.node_admin);
 
 /**
  * Whether the caller may cancel, retry or pause something.

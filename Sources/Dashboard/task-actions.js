@@ -6,7 +6,7 @@ import { h } from "./dom.js";
 import { amountField, amountIn, TIME_UNITS } from "./fields.js";
 import { retryChanges, retryFields } from "./retry-form.js";
 import { link } from "./route.js";
-import { mayChange } from "./session.js";
+import { mayChange, runsQueue } from "./session.js";
 import { hasEnded, timeLimit } from "./states.js";
 import { capitalize, duration, shorten, shortID } from "./text.js";
 import { runTime } from "./widgets.js";
@@ -84,8 +84,8 @@ const retryButton = (task) => button(task.array ? "Retry incomplete members" : "
  * @param {Task} task
  */
 export function taskButtons(task) {
-  if (!mayChange(task)) return null;
-  if (hasEnded(task)) return task.state !== "complete" && retryButton(task);
+  if (hasEnded(task)) return mayChange(task) && task.state !== "complete" && retryButton(task);
+  if (!mayChange(task) && !runsQueue()) return null;
   if (task.member || task.cancel_requested) return null;
   const limit = timeLimit(task);
   const canWait = task.array ? Boolean(task.array.counts.queued) : task.state === "queued";

@@ -2,14 +2,17 @@
 
 type Counts = Record<string, number | undefined>;
 type Amount = { cpus: number; memory: number };
-type Access = { role: "read" | "user" | "submit" | "admin"; name?: string };
+type Access = { role: "read" | "user" | "submit" | "admin"; name?: string; node_admin?: boolean };
 
 type Finding = { severity: string; code: string; message: string; remedy?: string | null };
 type Health = { healthy: boolean; summary: string; tolerance: string; findings: Finding[] };
 
 type Drain = { state: string; reason?: string | null; since?: string | null; deadline?: string | null };
 type DrainStatus = Drain & { running: number; unmovable: string[]; waiting_for?: string | null; warnings: string[] };
+type UsageReport = { submitters: SubmitterUsage[]; silent_nodes?: string[]; departed_nodes?: string[] };
+
 type Card = {
+  submitter?: string; idle_seconds?: number;
   name: string; model?: string; memory?: number; used?: number; percent?: number;
   task?: string; outside?: string; busy: boolean;
 };

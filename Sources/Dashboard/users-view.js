@@ -10,7 +10,7 @@ import { bytes, number, percent, shortNumber } from "./text.js";
 import { choices, empty, heading, loaded, meter, panel } from "./widgets.js";
 
 /** @type {[string, string][]} */
-const PERIODS = [["1h", "1h"], ["24h", "24h"], ["7d", "7d"]];
+const PERIODS = [["1h", "1h"], ["24h", "24h"], ["7d", "7d"], ["30d", "30d"], ["365d", "1y"]];
 
 /** @param {{ submitter?: string }} row */
 const user = ({ submitter }) => userLink(submitter) || h("span.muted", "unknown");
@@ -70,12 +70,22 @@ function usageTable(rows) {
   ], rows, keyOf, { prefix: "usage-" });
 }
 
+/**
+ * Names the nodes whose daily totals a report lacks.
+ * @param {UsageReport} report
+ */
+function gaps({ silent_nodes: silent = [], departed_nodes: departed = [] }) {
+  const names = [...silent, ...departed];
+  return names.length > 0 && h("p.caption",
+    `No daily totals came from ${names.join(", ")}. What ran there counts only while its task is kept.`);
+}
+
 /** @param {import("./route.js").Route} route */
 export function usersView(route) {
   const [period] = PERIODS.find(([value]) => value === route.query.period) ?? PERIODS[1];
   /** @type {import("./poll.js").Polled<Share[]>} */
   const shares = poll("v1/shares");
-  /** @type {import("./poll.js").Polled<{ submitters: SubmitterUsage[] }>} Costly: the node scans all tasks. */
+  /** @type {import("./poll.js").Polled<UsageReport>} Costly: the node scans all tasks, and asks all nodes. */
   const usage = poll(withQuery("v1/usage", { since: period }), 30_000);
   const periods = choices("Period", PERIODS, period, (value) => ({ period: value }));
   return [
@@ -83,6 +93,6 @@ export function usersView(route) {
     panel("Shares now", null, loaded(shares, (rows) => shareTable(rows, true)), h("p.caption",
       "A share is the largest fraction of any one resource that a user's running tasks reserve. ",
       "At equal priority, the user with the smallest share goes next.")),
-    panel("Usage", periods, loaded(usage, ({ submitters }) => usageTable(submitters))),
+    panel("Usage", periods, loaded(usage, (report) => [usageTable(report.submitters), gaps(report)])),
   ];
 }

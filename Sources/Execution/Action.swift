@@ -53,6 +53,9 @@ package enum Action: TargetAction {
     /// Open a new session, since the current one holds a claim that this node has given up.
     case replaceSession
 
+    /// Count an attempt's row, which is written next, in this node's daily totals.
+    indirect case countUsage(ContainerID, TaskSpec, AttemptRow)
+
     // Actions for scheduling.
     case capacity(CapacityEvent)
     /// Leave the task to other nodes until the given time.

@@ -188,4 +188,10 @@ package enum NodeMutation: String, MutationSwitch {
     case marksBeforeSending
     /// Collects a task although its message has not been sent.
     case collectsBeforeMessage
+    /// A node runs a task although the submitter's UID belongs to someone else there.
+    case ignoresUserMismatch
+    /// A node adds an attempt to its daily totals whenever it reports the attempt's end.
+    case countsAttemptsAgain
+    /// A node accepts a task without the time limit that its submitter's limits give it.
+    case ignoresTimeoutLimit
 }

@@ -39,6 +39,13 @@ struct NewsText {
             + "\(command("update")) --timeout +\(more)"
     }
 
+    func idleGPU(on node: String, for time: Duration) -> String {
+        let minutes = Duration.seconds(time.components.seconds / 60 * 60)
+        return
+            "\(title) has left a GPU of \(Self.oneLine(node)) idle for \(minutes.shortText), and "
+            + "others wait for one. If you no longer need it:\n\(command("cancel"))"
+    }
+
     func expiry(in left: Duration?) -> String {
         let time = left.flatMap { $0 > .zero ? "in \($0.shortText)" : nil } ?? "soon"
         return "Nobody has fetched the results of \(title), which are removed \(time).\n"

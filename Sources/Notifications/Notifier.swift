@@ -38,6 +38,8 @@ package struct Notifier: Sendable {
     private static let startTime: Duration = .seconds(15)
     /// How often results that are about to go are searched for.
     private static let expiryInterval: Duration = .seconds(600)
+    /// How often idle GPUs are searched for.
+    private static let idleInterval: Duration = .seconds(60)
 
     private let node: NodeID
     private let mutation: NodeMutation?
@@ -50,6 +52,8 @@ package struct Notifier: Sendable {
     private var health = HealthWatch()
     /// The tasks whose unfetched results are about to go, and when they are next searched for.
     private var expiring: (tasks: Set<TaskID>, nextLook: Instant) = ([], .zero)
+    /// For how long tasks have left a GPU of this node idle while others wait, and when to look again.
+    private var idle: (tasks: [TaskID: Duration], nextLook: Instant) = ([:], .zero)
     /// When an outbox is next due.
     private var nextSend: Instant?
 
@@ -199,6 +203,16 @@ package struct Notifier: Sendable {
         return replica.retryWrites(at: now)
     }
 
+    /// Asks `find` for the holders of this node's idle GPUs, if that is due.
+    package mutating func findIdleGPUs(_ context: NotifyContext, _ find: () -> [TaskID: Duration]) {
+        guard !outboxes.isEmpty, idle.nextLook <= context.now else { return }
+        let former = idle.tasks
+        idle = (find(), context.now + Self.idleInterval)
+        for task in Set(former.keys).union(idle.tasks.keys).sorted() {
+            agenda.changed(task, context.table.record(task))
+        }
+    }
+
     // MARK: Steps
 
     /// When `step` is next due.
@@ -289,7 +303,9 @@ package struct Notifier: Sendable {
         if let record = context.table.record(task), let since = replica.table[recipient]?.since {
             let isExpiring =
                 expiring.tasks.contains(task) && context.table.awaitedTasks.contains(task)
-            let found = TaskNews(of: record, isExpiring: isExpiring, since: since, context)
+            let found = TaskNews(
+                of: record, isExpiring: isExpiring, idleTime: idle.tasks[task], since: since,
+                context)
             news = found.news
             alarm = found.nextLook.map { context.now + min($0 - context.wall, Outbox.patience) }
         }

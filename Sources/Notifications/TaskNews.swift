@@ -25,7 +25,8 @@ struct News: Hashable, Sendable {
 
 /// Finds what a submitter has yet to be told about one task or schedule.
 ///
-/// It reads only the table, so every node finds the same news, also after a restart.
+/// It reads the table, so every node finds the same news, also after a restart. Only an idle GPU is
+/// known to its node alone.
 struct TaskNews {
     /// By default, a success is told only if it comes this long after the submission.
     static let quickEnd: Duration = .seconds(60)
@@ -45,11 +46,20 @@ struct TaskNews {
     /// When more may be due, if nothing changes.
     private(set) var nextLook: WallTime?
 
-    init(of record: TaskRecord, isExpiring: Bool, since: WallTime, _ context: NotifyContext) {
+    init(
+        of record: TaskRecord, isExpiring: Bool, idleTime: Duration?, since: WallTime,
+        _ context: NotifyContext
+    ) {
         (self.record, self.context, self.since) = (record, context, since)
         text = NewsText(record)
         if record.isSchedule { addRuns() }
         guard record.isListed, record.spec.notify != [] else { return }
+        if let idleTime, record.outcome == nil, !record.isCancelRequested {
+            // The mark is the day's number, so a task gets one such message a day.
+            let day = UInt64(clamping: context.wall.milliseconds / 86_400_000) + 1
+            let warning = text.idleGPU(on: context.nodeName, for: idleTime)
+            add(.idleGPU, mark: day, warning, isBad: true)
+        }
         let isQuiet = record.spec.submittingTask != nil || record.spec.owningSchedule != nil
         guard record.spec.notify != nil || !isQuiet else { return }
         if record.outcome == nil { addProgress() } else { addEnd() }

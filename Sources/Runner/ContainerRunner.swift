@@ -117,7 +117,8 @@ package final class ContainerRunner: @unchecked Sendable {
             .timer(everySeconds: Self.expiryIntervalSeconds) { [weak self] in
                 self?.expire(at: WallTime(milliseconds: Int64(time(nil)) * 1_000))
             }
-        timers = [expiry, rotator.makeTimer(running: table.running)]
+        let hangUps = HangUpWatch(sessions, runtime) { [tell] in tell.yield(($0, .noted($1))) }
+        timers = [expiry, rotator.makeTimer(running: table.running), hangUps.makeTimer()]
     }
 
     // MARK: The node

@@ -22,6 +22,7 @@ package enum Action: TargetAction {
     case persistLimits([DurableWrite], RegisterTicket)
     case loadTimeZone(String)
     case checkSystemFiles([String])
+    case checkUser(NamedUser)
     case findPort(ContainerID)
     case taskChanged(TaskID)
     case claimsRequested(count: Int)

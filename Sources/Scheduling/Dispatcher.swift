@@ -75,6 +75,12 @@ package struct Dispatcher: Sendable {
     /// This node's position among the nodes that compete for tasks.
     package var ring: CandidateRing { scheduler.stealer.ring }
 
+    /// Whether this node would claim a task, or a chunk of an array, if it had room.
+    package func wouldClaim(_ record: TaskRecord) -> Bool {
+        record.state == .queued && !record.isCancelRequested
+            && (scheduler.stealer.knows(record.id) || !arrays.offeredChunks(of: record.id).isEmpty)
+    }
+
     /// Handles an expired timer, unless it is obsolete.
     package mutating func expired(_ timer: SchedulingTimer, _ table: TaskTable, at now: Instant)
         -> [Action]
@@ -106,8 +112,9 @@ package struct Dispatcher: Sendable {
     /// Updates dependency verdicts and limit usage after a record changed or left the table.
     package mutating func index(_ task: TaskID, _ table: TaskTable, at now: Instant) -> [Action] {
         let record = table.record(task)
-        scheduler.failures.observe(task, record, table, at: now)
+        scheduler.failures.observe(task, record, table, scheduler.holders, at: now)
         return scheduler.systemFiles.taskChanged(task, record)
+            + scheduler.users.taskChanged(task, record)
             + ledger.taskChanged(task, record, ring, at: now)
             + gate.taskChanged(task, table, ring, at: now)
     }
@@ -214,6 +221,10 @@ package struct Dispatcher: Sendable {
             claim, session, count, record, membership, isUsable: isUsable, failure: failure,
             supervisor, table, wall: context.wall, at: now
         ).map { schedules.addingDueTime(to: $0, table) }
+        let limit = record.flatMap {
+            isUsable ? limits.table.update(forRun: $0, at: context.wall) : nil
+        }
         return scheduler.timeGrant(of: claim, at: now) + actions
+            + (limit.map { [.table(.update([(claim.task, $0)]))] } ?? [])
     }
 }

@@ -22,10 +22,13 @@ import TreeFixtures
         ("reader", .read), ("bob", .user), ("alice", .user), ("ci", .submit), ("boss", .admin),
     ]
 
+    /// The node admin, who comes through the user socket.
+    private static let founder = "founder"
+
     /// Who is admitted to each route; everybody else must get 403.
     private static let table: [(admitted: String, routes: [String])] = [
         (
-            "reader bob alice ci boss",
+            "reader bob alice ci boss founder",
             [
                 "GET /healthz", "GET /readyz", "GET /openapi.json", "GET /v1/access",
                 "GET /v1/nodes", "GET /v1/events", "GET /v1/tasks", "GET /v1/tasks/{id}",
@@ -37,7 +40,7 @@ import TreeFixtures
             ]
         ),
         (
-            "reader bob alice ci boss",
+            "reader bob alice ci boss founder",
             [
                 "GET /", "GET /v1/overview", "GET /v1/history", "GET /v1/timeline",
                 "GET /v1/shares", "GET /v1/tasks/{id}/members", "GET /v1/nodes/{id}/history",
@@ -54,7 +57,7 @@ import TreeFixtures
             ]
         ),
         (
-            "bob alice ci boss",
+            "bob alice ci boss founder",
             [
                 "POST /v1/tasks", "POST /v1/tasks/cancel", "POST /v1/blobs/missing",
                 "PUT /v1/blobs/{id}", "POST /v1/blobs", "POST /v1/trees", "POST /v1/schedules",
@@ -64,15 +67,30 @@ import TreeFixtures
         (
             "alice ci boss",
             [
-                "POST /v1/tasks/{id}/cancel", "POST /v1/tasks/{id}/retry",
+                "POST /v1/tasks/{id}/retry",
                 "POST /v1/tasks/{id}/exec", "POST /v1/tasks/{id}/attach",
                 "POST /v1/tasks/{id}/forward", "POST /v1/tasks/{id}/fetched",
-                "POST /v1/tasks/{id}/discard", "POST /v1/tasks/{id}/update",
+                "POST /v1/tasks/{id}/discard",
                 "POST /v1/tasks/{id}/signal", "POST /v1/tasks/{id}/snapshot",
                 "POST /v1/calls/{id}/input", "POST /v1/calls/{id}/resize",
                 "POST /v1/trees/{id}/copies", "POST /v1/images", "POST /v1/images/pull",
+                "POST /v1/schedules/{id}/runs",
+            ]
+        ),
+        (
+            "alice ci boss founder",
+            [
+                "POST /v1/tasks/{id}/cancel", "POST /v1/tasks/{id}/update",
                 "POST /v1/schedules/{id}/pause", "POST /v1/schedules/{id}/resume",
-                "POST /v1/schedules/{id}/runs", "DELETE /v1/schedules/{id}",
+                "DELETE /v1/schedules/{id}",
+            ]
+        ),
+        (
+            "boss founder",
+            [
+                "POST /v1/nodes/{id}/forget", "POST /v1/nodes/{id}/evict",
+                "POST /v1/nodes/{id}/drain", "POST /v1/nodes/{id}/resume",
+                "POST /v1/nodes/{id}/accept", "POST /v1/limits/change",
             ]
         ),
         (
@@ -86,11 +104,10 @@ import TreeFixtures
         (
             "boss",
             [
-                "POST /v1/images/prune", "POST /v1/nodes/{id}/forget", "POST /v1/nodes/{id}/evict",
+                "POST /v1/images/prune",
                 "GET /v1/tokens", "POST /v1/tokens", "POST /v1/tokens/{id}/revoke",
                 "GET /v1/api-tokens", "POST /v1/api-tokens", "POST /v1/api-tokens/{id}/revoke",
                 "POST /v1/leave", "POST /v1/lock/recover", "POST /v1/key/rotate",
-                "POST /v1/nodes/{id}/drain", "POST /v1/nodes/{id}/resume", "POST /v1/limits/change",
             ]
         ),
     ]
@@ -112,7 +129,8 @@ import TreeFixtures
             -> HTTPClientResponse
         {
             let words = line.split(separator: " ").map(String.init)
-            var request = HTTPClientRequest(url: api.base + words[1])
+            var request = HTTPClientRequest(
+                url: (name == founder ? api.adminBase : api.base) + words[1])
             request.method = HTTPMethod(rawValue: words[0])
             request.headers.add(name: "authorization", value: "Bearer \(tokens[name] ?? "")")
             if words[0] != "GET" { request.body = .bytes(body) }
@@ -198,7 +216,7 @@ import TreeFixtures
                 row.routes.map { (row.admitted, $0) }
             }) {
                 let kind = String(route.split(separator: "/").dropFirst(2).first ?? "")
-                for (name, _) in Self.callers {
+                for name in Self.callers.map(\.name) + [Self.founder] {
                     let isAdmitted = admitted.split(separator: " ").contains(name[...])
                     // Skip `leave` and `recover` for callers who are allowed them: they would stop
                     // the node.
@@ -321,6 +339,47 @@ import TreeFixtures
             let canceled = try await team.ask("bob", "POST /v1/tasks/cancel", #"{"names":["job"]}"#)
                 .text
             #expect(canceled.contains(his.id) && !canceled.contains(hers.id))
+        }
+    }
+
+    @Test func `a node admin runs the queue, and sees nobody's variables`() async throws {
+        try await TestAPI.run(isSecure: true) { api in
+            let team = try Team(api)
+            let fields = #""name":"job","environment":["KEY=secret"]"#
+            let id = try await team.submit("alice", fields).value(SubmitReply.self).task.id
+            let schedule = #"{"cron":"@yearly","spec":{"command":["true"],\#(fields)}}"#
+            #expect(try await team.ask("alice", "POST /v1/schedules", schedule).status == 201)
+            #expect(try await team.ask("alice", "GET /v1/tasks/\(id)").text.contains("secret"))
+            for (line, body) in [
+                ("GET /v1/tasks/\(id)", ""), ("GET /v1/tasks", ""), ("GET /v1/schedules/job", ""),
+                ("POST /v1/tasks/\(id)/update", #"{"priority":5}"#),
+                ("POST /v1/schedules/job/pause", "{}"), ("DELETE /v1/schedules/job", "{}"),
+                ("POST /v1/tasks/cancel", #"{"submitter":"alice"}"#),
+            ] {
+                let answer = try await team.ask(Self.founder, line, body)
+                #expect(answer.status == 200 && !answer.text.contains("secret"), "\(line)")
+            }
+            let task = try await team.ask("alice", "GET /v1/tasks/\(id)?wait=30").value(
+                TaskView.self)
+            #expect(task.state == .canceled && task.spec?.priority == 5)
+            // A node admin's own tasks get no more than a user's.
+            #expect(try await team.submit(Self.founder, #""cap_add":["SYS_ADMIN"]"#).status == 403)
+        }
+    }
+
+    @Test func `an admin's retry records whose account the task uses`() async throws {
+        try await TestAPI.run(isSecure: true) { api in
+            var team = try Team(api)
+            team.tokens["daemon"] = try api.tokens.make(
+                .user, name: "daemon", lifetime: .seconds(7_200)
+            ).text
+            let id = try await team.ended("daemon", #""volumes":["/data:/data"]"#)
+            let reply = try await team.ask("boss", "POST /v1/tasks/\(id)/retry").value(
+                SubmitReply.self)
+            let retry = try #require(TaskID(reply.task.id))
+            let spec = try await api.driver.read { $0.spec(of: retry) }
+            #expect(
+                spec?.submitter == "boss" && spec?.namedUser == NamedUser(id: 1, name: "daemon"))
         }
     }
 

@@ -23,6 +23,8 @@ struct TestAPI: Sendable {
     let driver: NodeDriver
     let tokens: APITokenService
     let http: HTTPClient
+    /// The user socket, on which this process is a node admin; it is open if the API is secure.
+    let adminBase: String
 
     struct Answer: Sendable {
         let status: Int
@@ -89,6 +91,9 @@ struct TestAPI: Sendable {
                     if let port { opened.yield(port) }
                 }
             }
+            let socket = "\(folder)/users.sock"
+            if isSecure { try await serveNodeAdmin(at: socket, by: server, logger, in: &group) }
+            let host = socket.addingPercentEncoding(withAllowedCharacters: .alphanumerics) ?? ""
             for await port in ports {
                 let http = try isSecure ? client(in: folder) : HTTPClient.shared
                 do {
@@ -96,7 +101,8 @@ struct TestAPI: Sendable {
                         TestAPI(
                             base: "\(isSecure ? "https" : "http")://127.0.0.1:\(port)",
                             shared: shared,
-                            driver: driver, tokens: tokens, http: http))
+                            driver: driver, tokens: tokens, http: http,
+                            adminBase: "http+unix://\(host)"))
                 } catch {
                     if isSecure { try await http.shutdown() }
                     throw error
@@ -110,6 +116,23 @@ struct TestAPI: Sendable {
             group.cancelAll()
             while let result = await group.nextResult() { _ = result }
         }
+    }
+
+    private static func serveNodeAdmin(
+        at path: String, by server: APIServer, _ logger: Logger,
+        in group: inout ThrowingTaskGroup<Void, any Error>
+    ) async throws {
+        guard var socket = try UserSocket(group: "\(getgid())", path: path, takesTasks: false)
+        else { return }
+        socket.nodeAdmins = [try await UserDatabase.name(ofUser: getuid())]
+        let (openings, opened) = AsyncStream<Void>.makeStream()
+        group.addTask { [socket] in
+            defer { opened.finish() }
+            try await server.run(
+                on: .unixDomainSocket(path: path), as: .userSocket(socket), logger: logger
+            ) { _ in opened.finish() }
+        }
+        for await _ in openings {}
     }
 
     private static func runner(in folder: String, shared: String, _ images: ImageStore) throws

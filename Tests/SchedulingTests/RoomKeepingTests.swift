@@ -136,6 +136,23 @@ import Testing
         #expect(busy.secondsUntilStart(of: large, within: 96) != nil)
     }
 
+    @Test func `a task put first does not wait for the room kept for its owner's other task`()
+        throws
+    {
+        let busy = try BusyCluster(1)
+        try busy.launch(BusyCluster.task(seconds: 300, timeout: 400))
+        busy.submit(BusyCluster.task(cores: 4))
+        busy.run(for: 45)
+        var small = BusyCluster.task(cores: 3)
+        let usual = busy.submit(small)
+        busy.run(for: 5)
+        #expect(try busy.wait(of: usual, at: 0).kind == .keptRoom)
+        small.firstSince = WallTime(milliseconds: 0)
+        let first = busy.submit(small)
+        #expect(try busy.cluster.wait(of: first, at: 0)?.kind != .keptRoom)
+        #expect(busy.secondsUntilStart(of: first, within: 5) != nil)
+    }
+
     @Test func `backfilled tasks do not extend the window for further ones`() throws {
         let (busy, large) = try keeping()
         busy.submit(200) { BusyCluster.task(seconds: 15 + $0 % 5, timeout: 20) }

@@ -30,6 +30,8 @@ enum Description {
         case .posted(let id, let failure): "message \(id.value): \(failure?.cause ?? "accepted")"
         case .portFound(let id, let port): "port \(port) found for \(id)"
         case .systemFilesChecked(let missing): "system files checked, missing: \(missing)"
+        case .userChecked(let user, let mismatch): "\(user.name) is \(mismatch?.holder ?? "right")"
+        case .gpusCounted(let count): "\(count) GPUs counted"
         case .guardConfirmed: "guard confirmed"
         case .deadlineReached: "deadline"
         }
@@ -56,6 +58,7 @@ enum Description {
         case .post(let id, _, let text): "post message \(id.value): \(text.debugDescription)"
         case .findPort(let id): "find a port for \(id)"
         case .checkSystemFiles(let paths): "check system files \(paths)"
+        case .checkUser(let user): "check the user \(user.name)"
         case .stop(let reason): "stop: \(reason)"
         case .keepKey(let key): "keep key \(key.id)"
         }
@@ -212,7 +215,7 @@ enum Description {
         case .refused(let refusal): "refused (\(refusal.code)): \(refusal.message)"
         case .accepted, .log, .usage, .execSession, .joined, .evicted, .imageCopies, .treeCopies,
             .treeHolders, .copyCounts, .allHolders, .stores, .snapshot, .canceled, .drain,
-            .posted:
+            .posted, .usageTotals:
             "\(reply)"
         }
     }

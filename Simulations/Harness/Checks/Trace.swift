@@ -63,6 +63,8 @@ package struct Trace {
         case .timeZone(let name, _): mix(Array(name.utf8), 21)
         case .portFound(_, let port): mix(UInt64(port) << 8 | 90)
         case .systemFilesChecked(let missing): mix(UInt64(missing.count) << 8 | 74)
+        case .userChecked(_, let mismatch): mix(mismatch == nil ? 205 : 206)
+        case .gpusCounted(let count): mix(UInt64(count) << 8 | 207)
         case .posted(let id, let failure): mix(id.value << 9 | (failure == nil ? 0 : 256) | 203)
         case .pressure: mix(7)
         case .housekeeping: mix(68)
@@ -101,6 +103,7 @@ package struct Trace {
         case .loadTimeZone(let name): mix(Array(name.utf8), 22)
         case .findPort: mix(91)
         case .checkSystemFiles(let paths): mix(UInt64(paths.count) << 8 | 75)
+        case .checkUser(let user): mix(UInt64(user.id) << 8 | 208)
         case .post(_, _, let text): mix(Array(text.utf8), 204)
         case .confirmGuard: mix(59)
         case .stop: mix(17)
@@ -224,6 +227,7 @@ package struct Trace {
         case .evicted(let nodes): UInt64(nodes.count) << 8 | 48
         case .imageCopies(let copies): UInt64(copies) << 8 | 49
         case .treeCopies(let copies): UInt64(copies) << 8 | 95
+        case .usageTotals(let totals): UInt64(totals.count) << 8 | 209
         case .treeHolders(let holders): UInt64(holders.count) << 8 | 96
         case .copyCounts(let counts): UInt64(counts.count) << 8 | 103
         case .allHolders(let holders): UInt64(holders.count) << 8 | 104

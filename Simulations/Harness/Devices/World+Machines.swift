@@ -115,6 +115,10 @@ extension World {
     func spoiling(_ command: ContainerCommand, _ id: ContainerID, on machine: Machine)
         -> ContainerCommand
     {
+        if case .create(var spec, _) = command, colleagues.isFirstBroken, machine.index == 0 {
+            spec.command = ["exit", "1"]
+            return .create(spec, devices: [])
+        }
         guard case .create(var spec, let devices) = command, let sweep = lab.sweep,
             spec.chunk?.array == sweep,
             devices.isEmpty ? machine.index == 0 : devices.contains(DeviceWorkload.installed[0])

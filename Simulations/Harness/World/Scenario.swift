@@ -94,6 +94,8 @@ package struct Scenario: Sendable {
     package var drainChance = 0.0
     /// How likely it is that an admin limits submitters during the faults, 0…1.
     package var limitChance = 0.0
+    /// The chance that tasks use their submitters' UIDs, which differ on one machine.
+    package var accountChance = 0.0
     /// How likely it is that users update their tasks during the faults, 0…1.
     package var updateChance = 0.0
     /// How likely it is that some submitters get messages, 0…1.

@@ -176,6 +176,12 @@ extension World {
         if refusal.code == .conflict, mayRefuse(job, by: machine, asked: asked) { return }
         // Refusing an array is valid if it exceeds the submitter's limit on unfinished tasks.
         if refusal.code == .conflict, job.spec.array != nil, limits.isOn { return }
+        // Refusing a task is valid if it asks for more time than a limit may allow.
+        if refusal.code == .conflict, job.spec.submitter == LimitWorkload.timedSubmitter,
+            job.spec.timeout != nil
+        {
+            return
+        }
         guard [.conflict, .invalid, .notFound].contains(refusal.code) else { return }
         checker.fail("task \(job.id) was refused by \(machine.name): \(refusal.message)", at: now)
     }

@@ -40,6 +40,7 @@ extension World {
     func perform(_ command: ContainerCommand, on id: ContainerID, of machine: Machine) {
         var refusal: ContainerEvent?
         checkUpdates(command, on: id, of: machine)
+        checkColleagues(command, on: id, of: machine)
         if case .start = command { checkStart(of: id, on: machine) }
         if case .noteEnd(.forfeited) = command { checkForfeit(of: id, on: machine) }
         if case .noteEnd(.drained) = command { checkMove(of: id, on: machine) }
@@ -77,6 +78,7 @@ extension World {
             checkDevices(of: id, on: machine)
             checkMachine(for: spec, id, on: machine)
             checkCapacity(for: spec, id, on: machine)
+            checkMemoryCap(of: spec, id, on: machine)
             counts.creates += 1
             checker.created(id, on: machine.name, at: now)
         }

@@ -27,6 +27,7 @@ extension World {
         auditSchedules()
         auditFiles()
         auditArrays()
+        auditUsage()
         checkAnswers()
     }
 

@@ -72,6 +72,7 @@ extension World {
         sharing.draw(for: scenario)
         ranks.draw(for: scenario)
         pauses.draw(for: scenario)
+        colleagues.draw(for: scenario)
         guard scenario.features >= .files else { return }
         files.draw(for: scenario)
         results.draw(for: scenario, isBudgetTight: files.isBudgetTight)
@@ -181,6 +182,7 @@ extension World {
         timed.delay(
             &job.spec, submitted: VirtualClock().wall(at: due), scale: scenario.absenceScale)
         assignSubmitter(to: &job)
+        if !isRollingUpgrade { colleagues.equip(&job.spec) }
         switch clients.random.index(below: 6) {
         case 0: job.ack = .copies(1)
         case 1: job.ack = .copies(3)

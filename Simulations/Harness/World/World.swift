@@ -86,6 +86,7 @@ package final class World {
     /// The containers whose programs had already exited when they were told to stop.
     var earlyExits: Set<ContainerID> = []
     var limits: LimitWorkload
+    var colleagues: ColleagueWorkload
     var updates: UpdateWorkload
     var messages: MessageWorkload
     var software: SoftwareWorkload
@@ -156,6 +157,7 @@ package final class World {
         timed = TimeWorkload(seed: scenario.seed)
         drains = DrainWorkload(seed: scenario.seed)
         limits = LimitWorkload(seed: scenario.seed)
+        colleagues = ColleagueWorkload(seed: scenario.seed)
         updates = UpdateWorkload(scenario)
         messages = MessageWorkload(seed: scenario.seed)
         software = SoftwareWorkload(seed: scenario.seed)
@@ -352,6 +354,7 @@ package final class World {
                 at: now + 1_000)
         case .post(let id, _, let text): post(id, text, from: machine)
         case .checkSystemFiles(let paths): checkSystemFiles(paths, on: machine)
+        case .checkUser(let user): checkUser(user, on: machine)
         case .keepKey:
             break  // The simulator never rotates keys.
         case .reply(let request, let reply):

@@ -24,7 +24,11 @@ package enum GPUText {
                 ])
             }
             for gpu in node.gpus ?? [] {
-                let task = gpu.task.map { "task \(shortensIDs ? ShortID.of($0) : $0)" }
+                let task = gpu.task.map { id in
+                    "task \(shortensIDs ? ShortID.of(id) : id)"
+                        + (gpu.submitter.map { " of \($0)" } ?? "")
+                        + (gpu.idleText.map { ", \($0)" } ?? "")
+                }
                 let users = [task, gpu.outside.map { "\(gpu.busy ? "busy" : "outside"): \($0)" }]
                     .compactMap { $0 }
                 let memory = [gpu.used, gpu.memory].map { $0.map(UsageText.short) ?? "-" }.joined(

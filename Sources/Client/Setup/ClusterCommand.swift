@@ -1,17 +1,23 @@
 import APIClient
 package import ArgumentParser
 import Console
+import ControlAPI
+import Foundation
 import Secrets
 
 /// `client cluster`: sets nodes up through ssh (decision 99).
 package struct ClusterCommand: ParsableCommand {
     package static let configuration = CommandConfiguration(
-        commandName: "cluster", abstract: "Set up, upgrade and remove a cluster through ssh.",
+        commandName: "cluster",
+        abstract: "Set up, share, upgrade and remove a cluster through ssh.",
         discussion: """
             These commands use your own ssh and its configuration. All state is on the hosts, so \
             you can run them again, from any machine.
             """,
-        subcommands: [ClusterUpCommand.self, ClusterStatusCommand.self, ClusterDownCommand.self])
+        subcommands: [
+            ClusterUpCommand.self, ClusterStatusCommand.self, ClusterDownCommand.self,
+            ClusterAddUserCommand.self, ClusterRemoveUserCommand.self, ClusterUseCommand.self,
+        ])
 
     /// Creates the command; ArgumentParser requires this initializer.
     package init() {}
@@ -66,6 +72,21 @@ struct HostArguments: ParsableArguments {
 extension SavedCluster {
     func hosts() throws -> [SSHHost] {
         try read().filter { $0.hasPrefix(SSHHost.scheme) }.compactMap { try? SSHHost($0) }
+    }
+
+    /// Warns if `MAGPIE_NODE` or a local daemon takes precedence over the cluster of this host.
+    static func warnIfHidden(_ host: SSHHost?, node id: String?) async {
+        let environment = ProcessInfo.processInfo.environment
+        if let chosen = environment["MAGPIE_NODE"], !chosen.isEmpty {
+            return Output.error("commands go to MAGPIE_NODE (\(chosen)) until you unset it")
+        }
+        guard let host, let first = try? NodeList.endpoints(nil, login: nil, environment).first,
+            first.isOnThisMachine, let nodes = try? await Connection(to: first).nodes(),
+            !nodes.contains(where: { $0.id == id })
+        else { return }
+        Output.error(
+            "commands go to this machine's daemon, which is not in that cluster; stop it, or add "
+                + "-N \(host.node)")
     }
 }
 

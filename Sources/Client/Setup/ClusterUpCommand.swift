@@ -85,7 +85,8 @@ struct ClusterUpCommand: AsyncParsableCommand {
         }
         Self.warnOfPython(hosts)
         try Self.save(hosts + others)
-        await Self.warnIfHidden(hosts)
+        let member = hosts.first { $0.report?.node != nil }
+        await SavedCluster.warnIfHidden(member?.host, node: member?.report?.nodeID)
         guard table.isAllUp else {
             throw ClientFailure(
                 "cluster up is incomplete; repair what has failed, and run it again")
@@ -137,6 +138,8 @@ struct ClusterUpCommand: AsyncParsableCommand {
         for joiner in joiners {
             guard let report = joiner.report else { continue }
             spec.add(defaults: InheritedOptions.among(reports, for: report), for: joiner.host)
+            guard joiner.isRoot == true else { continue }
+            spec.add(defaults: InheritedOptions.nodeAdmins(among: reports), for: joiner.host)
         }
         joiners.inspect(for: spec, locks: false)
     }
@@ -170,22 +173,6 @@ struct ClusterUpCommand: AsyncParsableCommand {
         Output.error(
             "\(lacking.names): no \(path), which this machine's virtual environments need; \(python.remedy)"
         )
-    }
-
-    /// Warns if `MAGPIE_NODE` or a local daemon takes precedence over the saved cluster.
-    private static func warnIfHidden(_ hosts: HostGroup) async {
-        let environment = ProcessInfo.processInfo.environment
-        if let chosen = environment["MAGPIE_NODE"], !chosen.isEmpty {
-            return Output.error("commands go to MAGPIE_NODE (\(chosen)) until you unset it")
-        }
-        guard let member = hosts.first(where: { $0.report?.node != nil }),
-            let first = try? NodeList.endpoints(nil, login: nil, environment).first,
-            first.isOnThisMachine, let nodes = try? await Connection(to: first).nodes(),
-            !nodes.contains(where: { $0.id == member.report?.nodeID })
-        else { return }
-        Output.error(
-            "commands go to this machine's daemon, which is not in that cluster; stop it, or add "
-                + "-N \(member.host.node)")
     }
 
     /// Saves the list of the cluster's hosts, keeping saved hosts that may still belong to it.

@@ -12,6 +12,10 @@ final class HostSession: @unchecked Sendable {
     private(set) var isRoot: Bool?
     private(set) var hasAgent = false
     private(set) var report: HostReport?
+    /// The UID in the latest reply about a person.
+    private(set) var userID: UInt32?
+    /// Whether the latest reply has said what its request changed.
+    private(set) var hasNotes = false
     /// The error after which this host is skipped.
     var failure: String?
     /// Why the latest login was refused, if a retry with prompts may still succeed.
@@ -67,15 +71,15 @@ final class HostSession: @unchecked Sendable {
         guard !sudo.lines.contains(where: { $0.hasSuffix(" is required") }) else { return }
         guard !isRequired else {
             throw ClientFailure(
-                "changing root's node needs sudo, but using it does not: have an admin run 'sudo gpasswd -a \(facts?.user ?? "USER") magpie' "
-                    + "there, and then run: export MAGPIE_NODE=\(host.node)")
+                "changing root's node needs sudo, but using it does not: have an admin run 'client cluster add-user "
+                    + "\(facts?.user ?? "USER")', and then run: client cluster use \(host)")
         }
         try settle(isRoot: false)
     }
 
     /// Inspects, without sudo, a node that runs as root; returns `false` if the node's build is too
     /// old for that.
-    private func observe() throws -> Bool {
+    func observe() throws -> Bool {
         guard try shell.run(HostScript.chooseObserver).succeeded else { return false }
         isRoot = true
         try startAgent()
@@ -157,9 +161,10 @@ final class HostSession: @unchecked Sendable {
     }
 
     @discardableResult
-    func ask(_ request: HostRequest) throws -> HostReply {
+    func ask(_ request: HostRequest, isQuiet: Bool = false) throws -> HostReply {
         let reply = try shell.ask(request)
-        for note in reply.notes { say(note) }
+        for note in reply.notes where !isQuiet || reply.failure != nil { say(note) }
+        if !isQuiet { (userID, hasNotes) = (reply.userID, !reply.notes.isEmpty) }
         if let failure = reply.failure { throw ClientFailure(failure) }
         report = reply.report ?? report
         return reply

@@ -23,4 +23,11 @@ enum InheritedOptions {
                 && members.allSatisfy { $0.options?[name]?.sorted() == values.sorted() }
         }
     }
+
+    /// The `--node-admin` option that all nodes with users share.
+    static func nodeAdmins(among reports: [HostReport]) -> HostOptions {
+        let lists = reports.filter { $0.cluster != nil && $0.users != nil }
+            .map { $0.options?["node-admin"]?.sorted() ?? [] }
+        return Set(lists).count == 1 && !lists[0].isEmpty ? ["node-admin": lists[0]] : [:]
+    }
 }

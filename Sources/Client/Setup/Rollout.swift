@@ -85,11 +85,30 @@ struct Rollout {
             start(joiners, "joining through \(sponsor.host)", entry)
             _ = try? sponsor.ask(.revokeInvitation)
             joiners.each { try $0.ask(.evictPredecessors) }
+            admitUsers(of: members, on: joiners)
             return
         }
         for session in joiners {
             session.failure =
                 "no member with a quorum can admit it; run 'up' with the other hosts too"
+        }
+    }
+
+    /// Lets the people whom all members admit use the new nodes too.
+    private func admitUsers(of members: HostGroup, on joiners: HostGroup) {
+        let lists = members.compactMap { $0.report?.users }
+        joiners.each { session in
+            guard let present = session.report?.users else { return }
+            for name in Set(lists.joined()).subtracting(present).sorted() {
+                let again = "'client cluster add-user \(name)'"
+                if !lists.allSatisfy({ $0.contains(name) }) {
+                    session.say("only some hosts admit \(name); for this one too, run \(again)")
+                } else if try session.ask(.admit(name)).userID == nil {
+                    session.say("has no account \(name); \(again) says how to create it")
+                } else {
+                    session.say("admits \(name), as the other hosts do")
+                }
+            }
         }
     }
 

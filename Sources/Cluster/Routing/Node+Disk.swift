@@ -5,6 +5,7 @@ import Model
 /// Routes each disk write's result to the component that waits for it.
 extension Node {
     mutating func persisted(_ ticket: PersistTicket) {
+        usage.persisted(ticket, isDone: true)
         switch tickets.redeem(ticket) {
         case .table(let ticket): table(.persisted(ticket))
         case .lock(let ticket): lock(.persisted(ticket))
@@ -21,6 +22,7 @@ extension Node {
     }
 
     mutating func persistFailed(_ ticket: PersistTicket, reason: String) {
+        usage.persisted(ticket, isDone: false)
         perform(warnings.writeFailed(reason, at: now))
         content.folders.writeFailed()
         switch tickets.redeem(ticket) {

@@ -34,6 +34,7 @@ extension Node {
             case .resumeIfHeld(let id):
                 perform(executor.lease.resume(id, lock, mutation: configuration.mutation, at: now))
             case .replaceSession: requireSession()
+            case .countUsage(let id, let spec, let row): usage.count(id, spec, row)
             case .capacity(let event):
                 troubleWatch.note(event, at: now)
                 perform(dispatcher.scheduler.handle(event, at: now))

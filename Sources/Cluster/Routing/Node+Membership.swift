@@ -58,7 +58,8 @@ extension Node {
         case .cancel where configuration.features < .arrays,
             .limits where configuration.features < .release3,
             .data where configuration.features < .release6,
-            .destinations where configuration.features < .release7:
+            .destinations where configuration.features < .release7,
+            .usageTotals where configuration.features < .release7:
             perform(.drop("malformed payload"))
         case .cancel(let bytes):
             perform(dispatcher.received(cancel: Array(bytes), from: peer, table, at: now))
@@ -67,6 +68,8 @@ extension Node {
         case .limits(let bytes): perform(dispatcher.limits.received(bytes, from: peer, at: now))
         case .data(let bytes): perform(content.data.received(bytes, from: peer, at: now))
         case .destinations(let bytes): perform(notifier.received(bytes, from: peer, notifyContext))
+        case .usageTotals(let bytes): perform(usageSurvey.received(bytes, from: peer, usage))
+        case .acceptGPUs: changeGPUCount { $0.accept() }
         case .logQuery, .logAnswer, .logCopy, .logKept, .copyQuery:
             let actions = executor.logs.received(
                 message, from: peer, table, membership, &queryCounter, at: now)
@@ -120,8 +123,9 @@ extension Node {
     ///
     /// Submitter limits raise it, since older nodes would ignore them.
     var requiredFeatures: FeatureLevel {
+        let limits = dispatcher.ledger.limits
         let needed = max(
-            dispatcher.ledger.limits.isInForce ? .release3 : .initial,
+            limits.hasTimeRows ? .release7 : limits.isInForce ? .release3 : .initial,
             content.trees.index.requiredFeatures, content.features.floor)
         return min(needed, configuration.features)
     }

@@ -23,5 +23,7 @@ extension Node {
     mutating func keepNotifier() {
         let failures = notifier.wantsHealth(at: now) ? health(at: now).findings : nil
         perform(notifier.keepHouse(health: failures, notifyContext))
+        let (devices, dispatcher, table) = (executor.supervisor.devices, dispatcher, table)
+        notifier.findIdleGPUs(notifyContext) { IdleGPUs.holders(devices, dispatcher, table) }
     }
 }

@@ -22,6 +22,7 @@ extension Node {
                 emit(.persist(rows, tickets.issue(for: .limits(ticket))))
             case .loadTimeZone(let name): emit(.loadTimeZone(name))
             case .checkSystemFiles(let paths): emit(.checkSystemFiles(paths))
+            case .checkUser(let user): emit(.checkUser(user))
             case .findPort(let id): emit(.findPort(id))
             case .taskChanged(let task): emit(.observe(.taskChanged(task)))
             case .claimsRequested(let count): emit(.observe(.claimsRequested(count: count)))

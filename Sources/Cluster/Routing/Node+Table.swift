@@ -8,8 +8,7 @@ extension Node {
         switch effect {
         case .send(let bytes, let peer, let channel):
             send(PeerMessage.table(bytes[...]).encoded, to: peer, via: channel)
-        case .persist(let rows, let ticket):
-            emit(.persist(rows, tickets.issue(for: .table(ticket))))
+        case .persist(let rows, let ticket): persist(rows, for: .table(ticket))
         case .changed(let task):
             index(task)
             perform(dispatcher.arrays.changed(task, replica.table, at: now))

@@ -49,6 +49,8 @@ package enum NodeEffect: Sendable {
     ///
     /// Only one check runs at a time.
     case checkSystemFiles([String])
+    /// Check whether a user's UID has another name on this machine; always answered by `userChecked`.
+    indirect case checkUser(NamedUser)
     /// Find a free TCP port on this machine for a task's rank 0, and answer `portFound` if there is one.
     case findPort(ContainerID)
     /// Post a message to a user's chat service; always answered by `posted`.

@@ -33,6 +33,8 @@ package enum NodeEvent: Sendable {
     indirect case timeZone(String, ZoneRules?)
     /// The answer to `checkSystemFiles`: the paths at which a task would find nothing.
     case systemFilesChecked(missing: [String])
+    /// The answer to `checkUser`; `nil` if the UID is the user's, or nobody's.
+    indirect case userChecked(NamedUser, UserMismatch?)
     /// A free TCP port for a task's rank 0; the answer to `findPort`.
     case portFound(ContainerID, UInt16)
     /// The answer to `post`; `nil` if the service has accepted the message.
@@ -47,6 +49,8 @@ package enum NodeEvent: Sendable {
     indirect case devicesChanged(DeviceOffer)
     /// The GPU driver's readings, empty if it does not answer; sent every few seconds.
     case gpusRead([GPUReading])
+    /// How many GPUs the machine has had since the daemon started; sent when that changes.
+    case gpusCounted(Int)
     /// The machine's faults have changed.
     case faultsChanged([MachineFault])
     /// `nextDeadline` has passed.

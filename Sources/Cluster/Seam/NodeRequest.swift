@@ -96,6 +96,12 @@ package enum NodeRequest: Sendable {
     indirect case drain(NodeID, DrainCommand)
     /// Set or unset limits of a submitter; answered by `accepted` once that is on this node's disk.
     case changeLimits(LimitChange)
+    /// Ask the members for their daily totals of a period; answered by `usageTotals`.
+    indirect case usageTotals(UsagePeriod)
+    /// Tell a node that its present number of GPUs is right; answered by `accepted` at once.
+    ///
+    /// The node's fault ends once it has heard of that.
+    case acceptGPUs(NodeID)
     /// Set or remove where a recipient's messages go; answered by `accepted` once that is on this
     /// node's disk.
     indirect case setDestination(Recipient, Destination?)

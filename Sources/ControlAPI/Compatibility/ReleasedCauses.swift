@@ -10,7 +10,8 @@ extension TaskCause {
         var causes: [Self] =
             switch OutcomeReason.Cause(text: reason) {
             case .timedOut: [.timedOut]
-            case .outOfMemory: [.nodeOutOfMemory]
+            case .outOfMemory:
+                [AttemptFact.memoryCapped.isSaid(by: reason) ? .memoryCapped : .nodeOutOfMemory]
             case .memberCanceled: [.memberCanceled]
             default: []
             }

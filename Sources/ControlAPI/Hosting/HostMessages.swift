@@ -32,6 +32,12 @@ package enum HostRequest: Codable, Sendable {
     case dial([String])
     /// Evicts this host's former nodes, which the current node has replaced.
     case evictPredecessors
+    /// Lets a person use a node that runs as root.
+    case admit(String)
+    /// Takes a person's access to this node away, and revokes the API tokens of that name.
+    case dismiss(String)
+    /// Removes a person's schedules and cancels their tasks, on all nodes; names what they leave.
+    case stopWork(of: String)
 }
 
 /// How a starting node enters its cluster.
@@ -54,6 +60,8 @@ package struct HostReply: Codable, Sendable {
     package var entry: HostEntry?
     /// The answer to `dial`: the addresses that could not be reached.
     package var blocked: [String]?
+    /// The person's UID on this host, in reply to `admit` or `dismiss`; absent without an account.
+    package var userID: UInt32?
     /// Notes on what the request replaced, dropped or kept.
     package var notes: [String] = []
 
@@ -103,6 +111,8 @@ package struct HostReport: Codable, Sendable {
     package var firewallRemedy: String?
     /// The host's IPv4 addresses.
     package var addresses: [String]?
+    /// The members of the node's `--user-group`, if it runs as root and has one.
+    package var users: [String]?
 
     /// The port that is probed to check that the firewall lets ranks connect.
     package static let rankPort: UInt16 = 29_999

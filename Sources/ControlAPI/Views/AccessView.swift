@@ -81,12 +81,15 @@ package struct AccessView: Codable, Hashable, Sendable {
     package var hostNetwork: Bool?
     /// Whether every node supports `--with-client`; `nil` from an older node.
     package var withClient: Bool?
+    /// Whether `--node-admin` names the caller; absent if not.
+    package var nodeAdmin: Bool?
 
     enum CodingKeys: String, CodingKey {
         case role, name, token, expires
         case sharedDirs = "shared_dirs"
         case hostNetwork = "host_network"
         case withClient = "with_client"
+        case nodeAdmin = "node_admin"
     }
 
     package init(role: APIRole, name: String? = nil, token: String? = nil, expires: String? = nil) {

@@ -16,8 +16,25 @@ package struct GPUView: Codable, Hashable, Sendable {
     package var outside: String?
     /// Whether outside processes make the GPU unavailable to tasks.
     package var busy: Bool
+    /// Whose task that is.
+    package var submitter: String?
+    /// For how long the task has left the GPU idle; absent below a minute.
+    package var idleSeconds: UInt64?
 
-    package init(_ reading: GPUReading, task: String?) {
+    enum CodingKeys: String, CodingKey {
+        case name, model, memory, used, percent, task, outside, busy, submitter
+        case idleSeconds = "idle_seconds"
+    }
+
+    /// Says for how long the GPU has been idle, as in `idle for 2h5m`.
+    package var idleText: String? {
+        idleSeconds.map { "idle for \(Duration.seconds(Int64(clamping: $0 - $0 % 60)).shortText)" }
+    }
+
+    package init(_ reading: GPUReading, task: String?, submitter: String? = nil) {
+        (self.submitter, idleSeconds) = (
+            submitter, reading.idleSeconds < 60 ? nil : reading.idleSeconds
+        )
         (name, model) = (reading.device.shortName, reading.model.isEmpty ? nil : reading.model)
         (memory, used, percent) = (reading.memoryBytes, reading.usedBytes, reading.percent)
         (self.task, outside, busy) = (

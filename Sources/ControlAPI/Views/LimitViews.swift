@@ -10,6 +10,15 @@ package struct LimitAmounts: KnownFields, Hashable {
     package var memory: UInt64?
     /// Unfinished tasks.
     package var tasks: UInt64?
+    /// The longest time limit of a task, in seconds.
+    package var timeout: UInt64?
+    /// The time limit of a task that has none of its own, in seconds.
+    package var defaultTimeout: UInt64?
+
+    private enum CodingKeys: String, CodingKey {
+        case gpus, cpus, memory, tasks, timeout
+        case defaultTimeout = "default_timeout"
+    }
 
     package static var fieldNames: Set<String> { Set(LimitKind.allCases.map(\.name)) }
 
@@ -24,6 +33,7 @@ package struct LimitAmounts: KnownFields, Hashable {
     package init(_ amounts: [LimitKind: UInt64] = [:]) {
         (gpus, memory, tasks) = (amounts[.gpus], amounts[.memory], amounts[.tasks])
         cpus = amounts[.cpus].map { Double($0) / 1_000 }
+        (timeout, defaultTimeout) = (amounts[.timeout], amounts[.defaultTimeout])
     }
 
     /// One raw amount; CPUs are in millicores.
@@ -33,6 +43,8 @@ package struct LimitAmounts: KnownFields, Hashable {
         case .cpus: cpus.flatMap { UInt64(exactly: ($0 * 1_000).rounded()) }
         case .memory: memory
         case .tasks: tasks
+        case .timeout: timeout
+        case .defaultTimeout: defaultTimeout
         }
     }
 
@@ -40,6 +52,12 @@ package struct LimitAmounts: KnownFields, Hashable {
     func checkAsLimits() throws(InvalidInput) {
         for kind in [LimitKind.gpus, .tasks] where self[kind] ?? 0 > Self.countMax {
             throw InvalidInput("the limit of \(kind.name) is too large; use 0 to \(Self.countMax)")
+        }
+        let times = 1...UInt64(TaskUpdate.timeLimitMax.components.seconds)
+        for kind in [LimitKind.timeout, .defaultTimeout] where !times.contains(self[kind] ?? 1) {
+            throw InvalidInput(
+                "the \(kind.name) is out of range; use 1s to \(TaskUpdate.timeLimitMax.shortText), "
+                    + "or 'unlimited'")
         }
         if let cpus, cpus != 0, !(0.001...Self.coresMax).contains(cpus) {
             throw InvalidInput(
@@ -86,7 +104,9 @@ package struct LimitRequest: KnownFields, Hashable {
         for (names, setting) in [(unlimited, LimitSetting.unlimited), (unset, .unset)] {
             for name in names ?? [] {
                 guard let kind = LimitKind.allCases.first(where: { $0.name == name }) else {
-                    throw InvalidInput("there is no limit \(name); use gpus, cpus, memory or tasks")
+                    throw InvalidInput(
+                        "there is no limit \(name); use gpus, cpus, memory, tasks, timeout or default_timeout"
+                    )
                 }
                 guard settings.updateValue(setting, forKey: kind) == nil else {
                     throw InvalidInput("the limit of \(name) is named twice; name it once")

@@ -4,7 +4,8 @@ extension NodeView {
     /// The `problems` caused by the machine or network, which no daemon option can fix.
     package static let machineProblems: Set = [
         "address_lost", "port_closed", "rank_ports_closed", "link_closed", "mount_missing",
-        "gpu_lost", "gpu_driver_failing", "gpu_spec_outdated",
+        "gpu_lost", "gpu_driver_failing", "gpu_spec_outdated", "user_mismatch", "clock_skew",
+        "tasks_failing",
     ]
 
     /// Orders nodes by name, with numbers by value: node2 comes before node10.

@@ -8,10 +8,21 @@ package struct UsageReport: Codable, Hashable, Sendable {
     package var oldestTask: String?
     /// The submitters, most core-hours first.
     package var submitters: [SubmitterUsage]
+    /// Since when nodes keep daily totals, which outlast the tasks; absent from an older node.
+    package var totalsSince: String?
+    /// The members that sent no totals, so that their removed tasks are not counted.
+    package var silentNodes: [String]?
+    /// The nodes that have left the cluster with their totals.
+    package var departedNodes: [String]?
+    /// Whether removed tasks count with a share of a day's total, at the period's start or end.
+    package var apportioned: Bool?
 
     enum CodingKeys: String, CodingKey {
-        case since, until, submitters
+        case since, until, submitters, apportioned
         case oldestTask = "oldest_task"
+        case totalsSince = "totals_since"
+        case silentNodes = "silent_nodes"
+        case departedNodes = "departed_nodes"
     }
 
     package init(since: String?, until: String, oldestTask: String?, submitters: [SubmitterUsage]) {

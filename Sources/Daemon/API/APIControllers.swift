@@ -24,6 +24,7 @@ struct APIControllers: Sendable {
     let nodes: NodeController
     let cluster: ClusterController
     let limits: LimitController
+    let usage: UsageController
     let apiTokens: APITokenController
     let monitoring: MonitoringController
     let dashboard: DashboardController
@@ -58,6 +59,7 @@ struct APIControllers: Sendable {
         nodes = NodeController(driver)
         cluster = ClusterController(driver)
         limits = LimitController(driver, tokens)
+        usage = UsageController(driver)
         apiTokens = APITokenController(tokens, tls)
         monitoring = MonitoringController(driver, bodies)
         dashboard = DashboardController(driver, finder, scanner, replies)

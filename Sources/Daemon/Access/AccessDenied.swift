@@ -32,7 +32,9 @@ struct AccessDenied: Error {
         AccessDenied(status: .forbidden, code: "forbidden", message: message)
     }
 
-    static func wrongRole(_ caller: Caller, needs roles: [APIRole]) -> AccessDenied {
+    static func wrongRole(_ caller: Caller, needs roles: [APIRole], orNodeAdmin: Bool = false)
+        -> AccessDenied
+    {
         let role = (roles.first { $0 != .user } ?? .admin).rawValue
         guard caller.task == nil else {
             return forbidden(
@@ -43,7 +45,8 @@ struct AccessDenied: Error {
         let sudo = caller.token == nil ? ", or run the command with sudo on a node" : ""
         let remedy =
             caller.isRestricted
-            ? "ask an administrator\(sudo)" : "create one with 'daemon api-token --role \(role)'"
+            ? "ask an administrator\(orNodeAdmin ? " or a node admin" : "")\(sudo)"
+            : "create one with 'daemon api-token --role \(role)'"
         return forbidden(
             "this request requires the role \(role), but \(subject) has the role "
                 + "\(caller.role.rawValue); \(remedy)")

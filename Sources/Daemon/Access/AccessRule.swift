@@ -38,6 +38,13 @@ struct AccessRule: Sendable {
         AccessRule(roles: roles, ownerLookup: ownerLookup, forTasks: .closed)
     }
 
+    /// This rule, but open to node admins; for routes that run the queue and reveal nothing.
+    var orNodeAdmin: AccessRule {
+        var rule = self
+        rule.admitsNodeAdmins = true
+        return rule
+    }
+
     static let anyone = AccessRule(roles: nil)
     /// The rule for reading the queue and cluster state.
     ///
@@ -47,7 +54,7 @@ struct AccessRule: Sendable {
     /// The rule for writes with no task ID in the path; the handler checks access to the target.
     static let create = AccessRule(roles: [.user, .submit, .admin])
     static let admin = AccessRule(roles: [.admin])
-    static let nodeAdmin = AccessRule(roles: [.admin], admitsNodeAdmins: true)
+    static let nodeAdmin = admin.orNodeAdmin
 
     /// The rule for image names; the handler lets users change only their own.
     static let adminOrUser = AccessRule(roles: [.user, .admin])
@@ -79,7 +86,7 @@ struct AccessRule: Sendable {
         guard let roles, !roles.contains(caller.role), !(admitsNodeAdmins && caller.isNodeAdmin)
         else { return context }
         guard caller.isRestricted, let ownerLookup else {
-            throw AccessDenied.wrongRole(caller, needs: roles)
+            throw AccessDenied.wrongRole(caller, needs: roles, orNodeAdmin: admitsNodeAdmins)
         }
         let owned = try await ownerLookup(controllers, context)
         guard caller.owns(owned.owner) else { throw AccessDenied.notOwner(caller, of: owned) }

@@ -23,6 +23,9 @@ struct Caller: Sendable {
     /// Whether the caller is limited to what it owns.
     var isRestricted: Bool { role == .user }
 
+    /// Whether the caller may set limits, and cancel or update anyone's tasks.
+    var runsQueue: Bool { role == .admin || isNodeAdmin }
+
     /// Whether the caller is `submitter`; `false` for `nil`, as in tasks from older nodes.
     func owns(_ submitter: String?) -> Bool {
         // Compare bytes: `==` treats equivalent Unicode as equal.
@@ -39,5 +42,6 @@ extension AccessView {
         self.init(
             role: caller.role, name: caller.name, token: caller.token?.name,
             expires: caller.token.map { "\($0.expiry)" })
+        nodeAdmin = caller.isNodeAdmin ? true : nil
     }
 }

@@ -9,7 +9,7 @@ struct SubmissionRules: Sendable {
     private let finder: TaskFinder
     private let files: FileAccess
 
-    private static let nobody = UnixAccount(user: 65_534, group: 65_534)
+    private static let nobody = UnixAccount(user: TaskSpec.nobodyID, group: TaskSpec.nobodyID)
 
     init(_ driver: NodeDriver, _ finder: TaskFinder, _ files: FileAccess) {
         (self.driver, self.finder, self.files) = (driver, finder, files)
@@ -97,6 +97,7 @@ struct SubmissionRules: Sendable {
                     + "container; remove --cap-add, or ask an administrator to run the task")
         }
         try await authorizeInputs(of: spec, for: caller)
+        spec.accountName = nil
         if let task = caller.task {
             try task.confine(&spec)
             // An admin's task has no Unix account, so the tasks that it submits get none either.
@@ -215,7 +216,7 @@ extension Caller {
     }
 
     func authorize(priority: Int32) throws(AccessDenied) {
-        guard priority <= 0 || role == .admin else {
+        guard priority <= 0 || runsQueue else {
             throw AccessDenied.forbidden(
                 "priority \(priority) requires the role admin, but \(name) has the "
                     + "role \(role.rawValue); use a priority of 0 or lower")

@@ -2,6 +2,7 @@ import OperatingSystem
 import Glibc
 import Model
 import NIOPosix
+import Runner
 import Synchronization
 
 /// Looks up this machine's users and groups, which may come from a slow directory service.
@@ -44,6 +45,11 @@ enum UserDatabase {
             return UnixAccount(
                 user: ids.user, group: ids.group, otherGroups: Array(groups.prefix(Int(count))))
         }
+    }
+
+    /// Who else has a user's UID on this machine, if anyone.
+    static func mismatch(of user: NamedUser) async throws -> UserMismatch? {
+        try await NIOThreadPool.singleton.runIfActive { user.mismatchHere }
     }
 
     /// Looks up the ID of a group, which may block; `nil` if there is none of that name.

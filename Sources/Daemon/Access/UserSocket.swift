@@ -13,7 +13,7 @@ struct UserSocket: Sendable {
     /// The group as the operator named it.
     let groupName: String
     let group: UInt32
-    /// The users who may also take nodes out of service.
+    /// The users who may also manage the nodes and run the queue.
     var nodeAdmins: [String] = []
 
     /// Reads `--user-group` and `--user-socket`; `nil` without a group.

@@ -34,7 +34,8 @@ extension NodeRequest {
                 ("node", "\(node)"), ("deadline_seconds", deadline.map { "\($0.seconds)" }),
                 ("force", isForced ? "true" : nil), ("reason", reason),
             ]
-        case .forget(let node), .evict(let node, _), .drain(let node, _): [("node", "\(node)")]
+        case .forget(let node), .evict(let node, _), .drain(let node, _), .acceptGPUs(let node):
+            [("node", "\(node)")]
         case .nameImage(let name, let digest, _, _):
             [("image", "\(name)"), ("digest", digest?.description)]
         case .changeLimits(let change): change.auditDetails

@@ -56,9 +56,26 @@ struct LocalAPI {
         try await send(.POST, "\(APIPaths.apiTokens)/\(name)/revoke")
     }
 
+    // MARK: Tasks
+
+    func removeSchedule(_ id: String) async throws {
+        try await send(.DELETE, APIPaths.schedule(id))
+    }
+
+    /// Cancels all of a submitter's tasks; returns their IDs.
+    func cancelTasks(of submitter: String) async throws -> [String] {
+        let body = try JSONEncoder().encode(CancelRequest(submitter: submitter))
+        return try await send(.POST, APIPaths.bulkCancel, body).split(separator: 10)
+            .flatMap { (try decode($0) as CancelFrame).ids ?? [] }
+    }
+
     // MARK: The node
 
     func get(_ path: String) async throws -> Data { try await send(.GET, path) }
+
+    func read<Value: Decodable>(_ path: String) async throws -> Value {
+        try decode(await get(path))
+    }
 
     func leave() async throws { try await send(.POST, APIPaths.leave) }
 

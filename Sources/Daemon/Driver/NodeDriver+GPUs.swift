@@ -30,7 +30,10 @@ extension Node {
     /// The GPUs of this node, and of the peers that have answered lately.
     var gpuViews: [NodeID: [GPUView]] {
         gpus(at: NodeDriver.now).filter { !$1.readings.isEmpty }.mapValues {
-            $0.readings.map { GPUView($0, task: $0.holder.map(shownID)) }
+            $0.readings.map {
+                GPUView(
+                    $0, task: $0.holder.map(shownID), submitter: $0.holder.flatMap(spec)?.submitter)
+            }
         }
     }
 

@@ -301,6 +301,8 @@ final class NodeDriver: @unchecked Sendable {
             if let port = ports.next() { report(.portFound(id, port)) }
         case .checkSystemFiles(let paths):
             Task { [self] in report(.systemFilesChecked(missing: await hostRoot.missing(paths))) }
+        case .checkUser(let user):
+            Task { [self] in report(.userChecked(user, try await UserDatabase.mismatch(of: user))) }
         case .post(let id, let destination, let text):
             let ips = members.map(\.address.ip) + NetworkInterface.all.map(\.ip)
             Task { [self] in

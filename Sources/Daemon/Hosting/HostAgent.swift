@@ -55,6 +55,9 @@ struct HostAgent {
             case .observe: reply.report = try await HostObserver(user: login.user).report()
             case .dial(let addresses): reply.blocked = await HostNetwork.blocked(among: addresses)
             case .evictPredecessors: reply.notes = try await choices.node.evictPredecessors()
+            case .admit(let name): try await colleague(name).admit(&reply)
+            case .dismiss(let name): try await colleague(name).dismiss(&reply)
+            case .stopWork(let name): try await colleague(name).stopWork(&reply)
             }
         } catch {
             reply.failure = Self.cause(error)
@@ -71,6 +74,15 @@ struct HostAgent {
 
     private var group: UserGroup { UserGroup(layout: layout, user: login.user) }
     private var daemon: String { "\(DataMarks.programFolder)/daemon" }
+
+    private func colleague(_ name: String) throws -> Colleague {
+        Colleague(name: name, node: try choices.node, group: try groupName)
+    }
+
+    /// The group whose members may use the node; `nil` unless that runs as root and has one.
+    private var groupName: String? {
+        get throws { layout.isRoot ? try choices.wanted["user-group"]?.last : nil }
+    }
 
     /// Tells the client which step is in progress; clients before 0.6.0 ignore the line.
     private func announce(_ step: String) {
@@ -111,6 +123,7 @@ struct HostAgent {
         report.options = options
         report.changes = StoredOptions.changes(from: options, to: choices.wanted)
         report.service = service.starter
+        report.users = try groupName.map(UserGroup.members)
         HostNetwork.describe(in: &report)
         if report.isRunning { report.remedies = remedies(report, options) + report.remedies }
         return report
@@ -131,7 +144,7 @@ struct HostAgent {
             remedies.append("data: \(LocalFolder.advice)")
         }
         if let name = options["user-group"]?.last, layout.isRoot, !group.admits(to: name) {
-            remedies.append("access: to submit tasks, run 'sudo gpasswd -a \(login.user) \(name)'")
+            remedies.append("access: to submit tasks, run 'client cluster add-user \(login.user)'")
         }
         return remedies
     }

@@ -17,7 +17,7 @@ struct HostObserver {
         }
         guard access(socket, W_OK) == 0 || errno == ENOENT else {
             throw StartFailure(
-                "\(user) is not in the group \(group); ask an admin to run there: sudo gpasswd -a \(user) \(group)"
+                "\(user) is not in the group \(group); ask an admin to run: client cluster add-user \(user)"
             )
         }
         var report = HostReport()

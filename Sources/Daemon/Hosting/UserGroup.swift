@@ -12,12 +12,21 @@ struct UserGroup {
     /// It should be the same on all hosts, since a task's account records its groups by GID.
     private static let usualID = "60946"
 
-    func admits(to group: String) -> Bool {
-        user == "root"
-            || ["-Gn", "-G"].contains {
-                (try? HostTool.run(["id", $0, "--", user]))?.split(separator: " ")
-                    .contains(group[...]) == true
-            }
+    /// The people that a group lists as its members.
+    static func members(of group: String) -> [String] {
+        let entry = (try? HostTool.run(["getent", "group", "--", group])) ?? ""
+        return entry.split(separator: ":", omittingEmptySubsequences: false).dropFirst(3).joined()
+            .split(separator: ",").map(String.init)
+    }
+
+    func admits(to group: String) -> Bool { user == "root" || Self.has(user, in: group) }
+
+    /// Whether a user gets the group at login.
+    static func has(_ user: String, in group: String) -> Bool {
+        ["-Gn", "-G"].contains {
+            (try? HostTool.run(["id", $0, "--", user]))?.split(separator: " ")
+                .contains(group[...]) == true
+        }
     }
 
     /// Creates the group and adds the user; returns messages that say what changed.

@@ -60,6 +60,7 @@ struct DeviceWatch: Sendable {
     ) async throws {
         var watch = self
         let thread = BlockingQueue(width: 1)
+        var gpuCount: Int?
         while true {
             try await Task.sleep(for: Self.interval)
             let before = watch
@@ -90,6 +91,10 @@ struct DeviceWatch: Sendable {
                         tasks: tasks.merging(runner.deviceUsers, uniquingKeysWith: +))
                 }
                 report(.gpusRead(watch.readings))
+            }
+            if let count = watch.census.count(offering: watch.inventory), count != gpuCount {
+                gpuCount = count
+                report(.gpusCounted(count))
             }
             // Report faults last, so that the node knows the busy GPUs before it takes tasks.
             faults(watch.faults)

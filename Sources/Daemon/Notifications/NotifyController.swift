@@ -26,7 +26,7 @@ struct NotifyController: Sendable {
     func set(_ context: APIContext) async throws -> Response {
         let request: NotifyRequest = try await context.decode()
         let caller = context.caller
-        guard request.health != true || caller.role == .admin || caller.isNodeAdmin else {
+        guard request.health != true || caller.runsQueue else {
             throw AccessDenied.forbidden(
                 "messages about the cluster's health are for admins, and for users whom "
                     + "--node-admin names; \(caller.name) is neither")

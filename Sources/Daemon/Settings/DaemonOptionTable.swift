@@ -76,7 +76,10 @@ struct DaemonOptionTable {
 
     let nodeAdmins = DaemonOption<[String]>(
         repeatable: "node-admin", value: "user",
-        help: "Let this member of --user-group drain, resume, forget and evict nodes. Repeatable."
+        help: """
+            Let this member of --user-group manage nodes, set limits, and cancel or update anyone's \
+            tasks. Repeatable.
+            """
     ) { $0 }
 
     let userSocket = DaemonOption(

@@ -19,6 +19,8 @@ extension MachineFault {
         case .peerClosed, .peerRankPortsClosed, .gpuLost, .gpuDriverFailing, .gpuBusy: false
         // Programs that only render or monitor need no `/dev/nvidia-uvm`.
         case .gpuUVMMissing: false
+        case .userMismatch: UserMismatch(self).map { $0.user == spec.namedUser } ?? false
+        case .clockOff, .gpuGone, .failsTasks: false
         }
     }
 
@@ -40,6 +42,14 @@ extension MachineFault {
             "cannot use its GPUs: the driver's libraries and its kernel module differ in version, as after an upgrade"
         case .gpuDriverAwaited: "is waiting for nvidia-smi to say which GPUs are free"
         case .gpuUVMMissing: "lacks /dev/nvidia-uvm, so CUDA fails in its tasks"
+        case .userMismatch:
+            UserMismatch(self).map {
+                "runs no task as \($0.user.name), since UID \($0.user.id) belongs to \($0.holder) there"
+            } ?? "has another name for a submitter's UID"
+        case .clockOff: "has a clock that is \(subject.isEmpty ? "a minute or more off" : subject)"
+        case .gpuGone: "has fewer GPUs than before\(subject.isEmpty ? "" : ": \(subject)")"
+        case .failsTasks:
+            "keeps failing tasks that work elsewhere\(subject.isEmpty ? "" : " (\(subject))")"
         }
     }
 
@@ -67,6 +77,16 @@ extension MachineFault {
         case .gpuUVMMissing:
             "install the package nvidia-modprobe on \(node) if it lacks that, and run there: "
                 + "sudo modprobe nvidia-uvm && sudo nvidia-modprobe -u -c0"
+        case .userMismatch:
+            "give each person the same UID on all hosts (usermod --uid); for someone who has left, "
+                + "run: client cluster remove-user \(Ineligibility.quoted(UserMismatch(self)?.user.name ?? "NAME"))"
+        case .clockOff:
+            "synchronize the clock of \(node), for example with: sudo timedatectl set-ntp true"
+        case .gpuGone:
+            "check the cards of \(node); if they were removed on purpose, run: client nodes accept \(node)"
+        case .failsTasks:
+            "have their owner read the logs of the failed tasks; until \(node) is repaired, it takes few of "
+                + "them, or none after 'client nodes drain \(node)'"
         }
     }
 

@@ -63,8 +63,15 @@ package enum AttemptReason {
         "storing them took longer than \(Int(limit.seconds)) s; the node's disk may be unresponsive"
     }
 
-    static func outOfMemory(_ spec: TaskSpec) -> String {
+    static func outOfMemory(_ spec: TaskSpec, usage: ResourceUsage?) -> String {
         guard spec.unnamedLimits.contains(.memory) else { return "out of memory" }
+        // Far below its cap, the task has run out of the node's memory. A peak of 0 is unknown.
+        if let cap = spec.memoryCapBytes,
+            !(1..<max(cap / 2, 1)).contains(usage?.memoryPeakBytes ?? 0)
+        {
+            return "out of memory: \(AttemptFact.memoryCapped.rawValue), "
+                + "\(LimitKind.memory.number(cap)); see 'client limits'"
+        }
         return unreserved(
             "tasks without --memory share the node's unreserved memory, which ran out")
     }

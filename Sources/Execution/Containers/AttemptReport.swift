@@ -131,7 +131,9 @@ struct AttemptReport {
 
     func failed(_ exit: ExitStatus, reason: String) -> Ending {
         let isOutOfMemory = exit.wasOutOfMemory && reason.isEmpty
-        let reason = isOutOfMemory ? AttemptReason.outOfMemory(allocation.spec) : reason
+        let reason =
+            isOutOfMemory
+            ? AttemptReason.outOfMemory(allocation.spec, usage: allocation.usage) : reason
         guard !allocation.wasDisturbed(by: context.wallTime) else {
             let text = AttemptReason.disturbed(AttemptReason.failure(reason, exit))
             return ended(.loss, as: .lost, exit: exit, reason: text)
@@ -201,7 +203,9 @@ struct AttemptReport {
         let chunk = allocation.spec.chunkID
         let write = Action.table(
             chunk.map { .writeChunkAttempt($0, row) } ?? .writeAttempt(id.task, row))
-        return phase == .running || phase.isTerminal ? [write, .replicateLog(id)] : [write]
+        let count = Action.countUsage(id, allocation.spec, row)
+        return phase == .running || phase.isTerminal
+            ? [count, write, .replicateLog(id)] : [count, write]
     }
 
     /// Whether the attempt may close its own task; ranks above 0 only release their claims.

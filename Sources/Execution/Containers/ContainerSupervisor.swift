@@ -149,8 +149,8 @@ package struct ContainerSupervisor: Sendable {
     }
 
     /// Records new GPU readings.
-    package mutating func gpusRead(_ readings: [GPUReading]) {
-        preparer.devices.read(readings, mutation: mutation)
+    package mutating func gpusRead(_ readings: [GPUReading], at now: Instant) {
+        preparer.devices.read(readings, mutation: mutation, at: now)
         for id in claims(where: { $0.phase == .running && $0.gpus.usage != nil }) {
             let own = devices.devices(of: id)
             allocations[id]?.gpus.add(readings.filter { own.contains($0.device) })

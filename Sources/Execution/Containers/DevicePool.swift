@@ -14,6 +14,15 @@ package struct DevicePool: Sendable {
     private var readings: [GPUReading] = []
     /// The devices in use by programs outside Magpie.
     private var busy: Set<Device> = []
+    /// The GPUs that outside programs compute on, although they leave most of the memory free.
+    private var contended: Set<Device> = []
+    /// Since when each assigned GPU has been idle.
+    private var idleSince: [Device: Instant] = [:]
+
+    /// The utilization from which a GPU with outside programs is used last, in percent.
+    private static let contendedPercent: UInt64 = 20
+    /// The highest utilization of an idle GPU, in percent; a desktop causes a little.
+    private static let idlePercent: UInt64 = 2
 
     /// Creates the pool, reserving the devices of adopted containers that may still have processes.
     init(_ devices: [Device], inheriting containers: [AdoptedContainer], mutation: NodeMutation?) {
@@ -38,18 +47,30 @@ package struct DevicePool: Sendable {
     }
 
     /// Records new GPU readings.
-    mutating func read(_ readings: [GPUReading], mutation: NodeMutation?) {
-        self.readings = readings
+    mutating func read(_ readings: [GPUReading], mutation: NodeMutation?, at now: Instant) {
+        let (assigned, former) = (Set(held.values.joined()), idleSince)
+        (self.readings, idleSince, contended) = (readings, [:], [])
+        for (index, reading) in readings.enumerated() {
+            guard let percent = reading.percent else { continue }
+            if percent >= Self.contendedPercent, !reading.outsiders.isEmpty {
+                contended.insert(reading.device)
+            }
+            guard percent <= Self.idlePercent, assigned.contains(reading.device) else { continue }
+            let since = former[reading.device] ?? now
+            idleSince[reading.device] = since
+            self.readings[index].idleSeconds = UInt64(clamping: (now - since).components.seconds)
+        }
         if !mutation.isOn(.ignoresBusyGPUs) { busy = Set(readings.filter(\.isBusy).map(\.device)) }
     }
 
-    /// Assigns devices, `avoided` ones last; changes nothing and fails if too few are free.
+    /// Assigns devices, contended and then `avoided` ones last; changes nothing and fails if too few are free.
     mutating func assign(
         _ counts: ResourceCounts, to id: ContainerID, avoiding avoided: Set<String> = []
     ) -> Bool {
         var chosen: [Device] = []
         for entry in counts.entries where offered.contains(where: { $0.resource == entry.name }) {
-            let all = usable(entry.name)
+            let usable = usable(entry.name)
+            let all = usable.filter { !contended.contains($0) } + usable.filter(contended.contains)
             let available =
                 all.filter { !avoided.contains($0.shortName) }
                 + all.filter { avoided.contains($0.shortName) }
@@ -68,6 +89,7 @@ package struct DevicePool: Sendable {
     /// Frees the devices of a container that has exited or will never start.
     mutating func release(_ id: ContainerID) {
         guard let devices = held.removeValue(forKey: id) else { return }
+        for device in devices { idleSince[device] = nil }
         // Don't free a device that another container also holds, as an adopted container with an
         // unreadable record may.
         let taken = Set(held.values.joined())
@@ -82,6 +104,11 @@ package struct DevicePool: Sendable {
     /// How many unassigned GPUs are in use by outside programs.
     package var busyCount: Int { busy.isEmpty ? 0 : free.count(where: busy.contains) }
 
+    /// How many of the usable GPUs are slowed down by outside programs.
+    package var contendedCount: Int {
+        contended.isEmpty ? 0 : usable(ResourceCounts.gpu).count(where: contended.contains)
+    }
+
     /// Every GPU that the node offers, with the task that uses it and its latest reading.
     package var gpus: [GPUReading] {
         offered.filter { $0.resource == ResourceCounts.gpu }.sorted {
@@ -89,6 +116,7 @@ package struct DevicePool: Sendable {
         }.prefix(GPUReading.countMax).map { device in
             var reading = readings.first { $0.device == device } ?? GPUReading(device, model: "")
             reading.holder = held.filter { $0.value.contains(device) }.keys.min()?.task
+            if idleSince[device] == nil { reading.idleSeconds = 0 }
             return reading
         }
     }

@@ -193,7 +193,8 @@ package struct TaskQueries: Sendable {
         switch try? UseMessage(decoding: bytes) {
         case nil: return [.drop("malformed payload")]
         case .query(let sent)?:
-            let gpus = features >= .release5 ? supervisor.devices.gpus : []
+            var gpus = features >= .release5 ? supervisor.devices.gpus : []
+            for index in gpus.indices where features < .release7 { gpus[index].idleSeconds = 0 }
             return [.send(use: .answer(use.ownUse(supervisor, at: now), sent: sent), to: peer)]
                 + (gpus.isEmpty
                     ? [] : [.send(use: .gpus(gpus, sent: sent), to: peer, via: .stream)])

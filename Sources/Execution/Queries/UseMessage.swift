@@ -12,6 +12,8 @@ enum UseMessage: Equatable {
     /// The answer to a history query.
     case history(MeasureID, TimeSeries<Resources>)
     /// GPU readings, sent with `answer` to peers with `FeatureLevel.release5`.
+    ///
+    /// Only peers with `FeatureLevel.release7` can read the form that has idle times.
     case gpus([GPUReading], sent: Instant)
 }
 
@@ -26,9 +28,11 @@ extension UseMessage: WireCodable {
             writer.signed(sent.nanoseconds)
             if let use { Self.write(use, into: &writer) }
         case .gpus(let readings, let sent):
-            writer.byte(6)
+            let hasIdleTimes = readings.contains { $0.idleSeconds > 0 }
+            writer.byte(hasIdleTimes ? 7 : 6)
             writer.signed(sent.nanoseconds)
             writer.list(readings) { $1.encode(into: &$0) }
+            for reading in readings where hasIdleTimes { writer.varint(reading.idleSeconds) }
         case .historyQuery(let id, let query):
             writer.byte(4)
             writer.varint(id.value)
@@ -70,6 +74,14 @@ extension UseMessage: WireCodable {
             let sent = Instant(nanoseconds: try reader.signed())
             self = .gpus(
                 try reader.list(max: GPUReading.countMax, GPUReading.init(from:)), sent: sent)
+        case 7:
+            let sent = Instant(nanoseconds: try reader.signed())
+            var readings = try reader.list(max: GPUReading.countMax, GPUReading.init(from:))
+            for index in readings.indices {
+                readings[index].idleSeconds = UInt64(try reader.varint32())
+            }
+            guard readings.contains(where: { $0.idleSeconds > 0 }) else { throw .notCanonical }
+            self = .gpus(readings, sent: sent)
         default: throw .malformed
         }
     }

@@ -36,6 +36,8 @@ package enum NodeReply: Sendable {
     case nodeUse([NodeID: Resources], awaitsAnswers: Bool)
     /// The mean CPU and the peak memory of each interval.
     case useHistory(TimeSeries<Resources>)
+    /// The encoded `NodeUsage` of each member that answered.
+    case usageTotals([NodeID: [UInt8]])
     /// An exec or attach session, and the reply of the task's node.
     case execSession(ExecSessionHandle, ExecSessionReply)
     /// The progress of a member's drain.

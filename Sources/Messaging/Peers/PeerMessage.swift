@@ -51,6 +51,10 @@ package enum PeerMessage {
     case data(ArraySlice<UInt8>)
     /// A message that replicates where submitters' notifications go.
     case destinations(ArraySlice<UInt8>)
+    /// A `UsageMessage`; only for peers with `FeatureLevel.release7`.
+    case usageTotals(ArraySlice<UInt8>)
+    /// A node admin accepts that the receiver has fewer GPUs than it had.
+    case acceptGPUs
 
     /// A request to read another node's log.
     package struct LogQuery {
@@ -96,6 +100,8 @@ package enum PeerMessage {
         case limits = 78
         case data = 79
         case destinations = 80
+        case usageTotals = 81
+        case acceptGPUs = 82
     }
 
     /// The longest time for which a peer's log query may wait for new output.
@@ -129,6 +135,8 @@ package enum PeerMessage {
         case .limits(let bytes): return PeerMessage.wrap(.limits, bytes)
         case .data(let bytes): return PeerMessage.wrap(.data, bytes)
         case .destinations(let bytes): return PeerMessage.wrap(.destinations, bytes)
+        case .usageTotals(let bytes): return PeerMessage.wrap(.usageTotals, bytes)
+        case .acceptGPUs: writer.byte(Kind.acceptGPUs.rawValue)
         case .logQuery(let query):
             writer.byte(Kind.logQuery.rawValue)
             writer.varint(query.read.value)
@@ -209,6 +217,8 @@ package enum PeerMessage {
         case .limits: self = .limits(reader.rest())
         case .data: self = .data(reader.rest())
         case .destinations: self = .destinations(reader.rest())
+        case .usageTotals: self = .usageTotals(reader.rest())
+        case .acceptGPUs: self = .acceptGPUs
         case .logQuery:
             let read = LogReadID(try reader.varint())
             let container = try ContainerID(from: &reader)

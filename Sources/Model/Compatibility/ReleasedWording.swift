@@ -112,6 +112,8 @@ package enum AttemptFact: String, Sendable {
     case rankPaused = "it had been paused"
     /// The attempt ran without the limits listed after this text.
     case limitsUnenforced = "limits not enforced on this node"
+    /// The task had no `--memory`, and ran out of memory at its submitter's limit.
+    case memoryCapped = "a task without --memory is capped at its submitter's limit"
 
     /// Whether `reason` contains this fact.
     package func isSaid(by reason: String) -> Bool { reason.contains(rawValue) }

@@ -14,6 +14,8 @@ package struct GPUReading: Hashable, Sendable {
     package var isBusy = false
     /// The task or chunk to which the GPU is assigned.
     package var holder: TaskID?
+    /// For how many seconds the holder has left the GPU idle; it is not part of the encoding.
+    package var idleSeconds: UInt64 = 0
 
     /// The most GPU readings that one node reports.
     package static let countMax = 256

@@ -35,3 +35,60 @@ extension UnixAccount: WireCodable {
         }
     }
 }
+
+/// A UID, and the name that it has on the node where a task was submitted.
+package struct NamedUser: Hashable, Comparable, Sendable {
+    /// The user ID.
+    package let id: UInt32
+    /// The account's name, or the UID as text if it has none.
+    package let name: String
+
+    package init(id: UInt32, name: String) { (self.id, self.name) = (id, name) }
+
+    /// Orders by UID, then by name.
+    package static func < (left: NamedUser, right: NamedUser) -> Bool {
+        (left.id, left.name) < (right.id, right.name)
+    }
+}
+
+/// A node on which a user's UID belongs to someone else.
+package struct UserMismatch: Hashable, Sendable {
+    /// The user whose tasks the node must not run.
+    package let user: NamedUser
+    /// The name that the UID has on the node.
+    package let holder: String
+    /// Whether the node has the user's account, under another UID.
+    package var hasAccount = false
+
+    package init(_ user: NamedUser, holder: String) { (self.user, self.holder) = (user, holder) }
+
+    /// Reads the `subject` of a fault of the kind `userMismatch`.
+    package init?(_ fault: MachineFault) {
+        let parts = fault.subject.split(separator: ":", maxSplits: 2)
+        guard fault.kind == .userMismatch, parts.count == 3, let id = UInt32(parts[0]) else {
+            return nil
+        }
+        self.init(NamedUser(id: id, name: String(parts[2])), holder: String(parts[1]))
+    }
+
+    /// The mismatch as the node reports it to its peers.
+    package var fault: MachineFault {
+        MachineFault(.userMismatch, "\(user.id):\(holder):\(user.name)")
+    }
+}
+
+extension TaskSpec {
+    /// The UID of `nobody`, which stands for a submitter without an account.
+    package static let nobodyID: UInt32 = 65_534
+
+    /// The person whose UID the task uses on its node; `nil` if it uses none.
+    ///
+    /// Releases before 0.7.0 record no `accountName`. The account is then the submitter's, unless
+    /// root has retried the task.
+    package var namedUser: NamedUser? {
+        guard let account, account.user != Self.nobodyID,
+            let name = accountName ?? (submitter == "root" ? nil : submitter)
+        else { return nil }
+        return NamedUser(id: account.user, name: name)
+    }
+}

@@ -31,6 +31,19 @@ package struct MachineFault: Hashable, Sendable {
         case gpuDriverAwaited = 13
         /// The node lacks `/dev/nvidia-uvm`, without which CUDA does not start.
         case gpuUVMMissing = 14
+        /// A user's UID belongs to someone else here; `UserMismatch` reads the `subject`.
+        case userMismatch = 15
+        /// The clock is at least a minute off; `subject` says how far, and in which direction.
+        case clockOff = 16
+        /// The node has fewer GPUs than at an earlier start; `subject` gives both counts.
+        case gpuGone = 17
+        /// Tasks that work on other nodes keep failing here; `subject` says whose they are.
+        case failsTasks = 18
+
+        /// Whether the core finds faults of this kind itself, instead of the driver.
+        package var isFoundByCore: Bool {
+            [.userMismatch, .clockOff, .gpuGone, .failsTasks].contains(self)
+        }
     }
 
     /// What is wrong.

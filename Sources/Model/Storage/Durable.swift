@@ -34,6 +34,8 @@ package enum DurableSpace: UInt8, CaseIterable, Comparable, Sendable {
     case data = 11
     /// Where each submitter's messages go, and how the last delivery went.
     case destinations = 12
+    /// The daily totals of what this node has run, and the attempts that are not yet in them.
+    case usage = 13
 
     package static func < (left: DurableSpace, right: DurableSpace) -> Bool {
         left.rawValue < right.rawValue

@@ -8,24 +8,36 @@ package enum LimitKind: UInt8, CaseIterable, Sendable {
     case memory = 3
     /// The number of a submitter's unfinished tasks.
     case tasks = 4
+    /// The longest time limit that a task may have, in seconds.
+    case timeout = 5
+    /// The time limit of a task that has none of its own, in seconds.
+    case defaultTimeout = 6
 
-    /// The kind's name on the command line and in the API.
+    /// The kinds against which a submitter's tasks are counted.
+    package static let counted: [LimitKind] = [.gpus, .cpus, .memory, .tasks]
+
+    /// Whether the kind limits a task's time; only `FeatureLevel.release7` has those.
+    package var isTime: Bool { self == .timeout || self == .defaultTimeout }
+
+    /// The kind's name in the API, and on the command line with `-` for `_`.
     package var name: String {
         switch self {
         case .gpus: "gpus"
         case .cpus: "cpus"
         case .memory: "memory"
         case .tasks: "tasks"
+        case .timeout: "timeout"
+        case .defaultTimeout: "default_timeout"
         }
     }
 
-    /// The amount of this kind in `resources`; 0 for `tasks`.
+    /// The amount of this kind in `resources`; 0 if the kind is no resource.
     package func amount(in resources: Resources) -> UInt64 {
         switch self {
         case .gpus: UInt64(resources.counts[ResourceCounts.gpu])
         case .cpus: UInt64(resources.cpuMillis)
         case .memory: resources.memoryBytes
-        case .tasks: 0
+        case .tasks, .timeout, .defaultTimeout: 0
         }
     }
 
@@ -39,6 +51,7 @@ package enum LimitKind: UInt8, CaseIterable, Sendable {
         switch self {
         case .gpus, .tasks: return "\(amount)"
         case .cpus: return decimal(thousandths: amount)
+        case .timeout, .defaultTimeout: return Duration.seconds(Int64(clamping: amount)).shortText
         case .memory:
             let units: [(name: String, bytes: UInt64)] = [
                 ("T", 1 << 40), ("G", 1 << 30), ("M", 1 << 20), ("K", 1 << 10),
@@ -58,6 +71,7 @@ package enum LimitKind: UInt8, CaseIterable, Sendable {
         case .cpus: "\(number) core\(plural)"
         case .memory: "\(number) of memory"
         case .tasks: "\(number) unfinished task\(plural)"
+        case .timeout, .defaultTimeout: number
         }
     }
 }

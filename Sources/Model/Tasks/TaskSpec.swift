@@ -100,6 +100,10 @@ package struct TaskSpec: Hashable, Sendable {
     package var hasTrustedSubmitter = false
     /// The Unix user as which the task accesses node files and network; set at submission.
     package var account: UnixAccount?
+    /// Whose account that is, if it is not the submitter's, as in an admin's retry.
+    package var accountName: String?
+    /// The most memory that a task without `--memory` may use; set by the node that claims it.
+    package var memoryCapBytes: UInt64?
     /// The scheduling priority, in the range `priorities`; higher values start first.
     package var priority: Int32 = 0
     /// When the task was put ahead of its submitter's other tasks; the latest goes first.
@@ -125,7 +129,7 @@ package struct TaskSpec: Hashable, Sendable {
     /// Fields written by a newer version, kept as they came so that they are passed on.
     package var unknownFields: [UInt8] = []
 
-    /// The wire tag and format of each property except `options`; `SpecField` explains tags.
+    /// The wire tag and format of each stored setting but `options`; `SpecField` explains tags.
     static let fields: [SpecField] = [
         .list(1, \.command, of: text, max: listCountMax),
         .list(2, \.environment, of: text, max: listCountMax),
@@ -188,6 +192,7 @@ package struct TaskSpec: Hashable, Sendable {
         .optional(137, \.firstSince, .codable),
         .optional(138, \.parallelCeiling, .varint32),
         .optional(139, \.notify, .codable),
+        .optional(141, \.accountName, .text(max: submitterSizeBytesMax)),
     ]
 
     /// The default for how long the cluster waits for a paused attempt.

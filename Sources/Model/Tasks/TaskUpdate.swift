@@ -12,7 +12,8 @@ package struct TaskUpdate: Hashable, Sendable {
     package var parallelMax: Int?
     /// The name of the user or token that asks.
     package var author: String
-    /// Whether more time is granted even if that delays a task for which room is kept.
+    /// Whether more time is granted even if that delays a task for which room is kept, or exceeds
+    /// the submitter's limit.
     package var takesKeptRoom = false
 
     /// The longest time limit.

@@ -58,6 +58,8 @@ package struct ClusterHealth: Hashable, Sendable {
             case gpuLost = "gpu_lost"
             case gpuDriverFailing = "gpu_driver_failing"
             case gpuSpecOutdated = "gpu_spec_outdated"
+            case userMismatch = "user_mismatch"
+            case tasksFailing = "tasks_failing"
 
             /// Whether the finding makes the cluster unhealthy; otherwise it is a note.
             var isFailure: Bool {
@@ -65,7 +67,8 @@ package struct ClusterHealth: Hashable, Sendable {
                 case .notMember, .noQuorum, .recovering, .lockStalled, .noWorkers, .nodeDead,
                     .tasksHeld, .noLease, .diskFailing, .runtimeFailing, .memoryLow, .blobStoreFull,
                     .voteLost, .clockSkew, .addressLost, .portClosed, .rankPortsClosed, .linkClosed,
-                    .mountMissing, .gpuLost, .gpuDriverFailing, .gpuSpecOutdated:
+                    .mountMissing, .gpuLost, .gpuDriverFailing, .gpuSpecOutdated, .userMismatch,
+                    .tasksFailing:
                     true
                 case .draining, .drained, .maintenance, .nodeSuspect, .votersPending, .fewNodes,
                     .mixedVersions, .stateUnknown, .noTasks, .runtimeUnproven, .leaving,

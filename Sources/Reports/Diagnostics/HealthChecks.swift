@@ -307,14 +307,16 @@ package struct HealthChecks {
             + "run 'daemon recover-lock' if they are permanently lost"
     }
 
-    /// Reports clock skew, which is measured only while a schedule or start time needs it.
+    /// Reports the small skew that holds back timed tasks; nodes report a larger one as a fault.
     private var clocks: Finding? {
         let remedy = "synchronize the nodes' clocks, for example with NTP"
         if let problem = clock.agreement.problem(of: configuration.name) {
             return finding(.clockSkew, members.filter { $0.id == id }, problem, remedy)
         }
         let skewed = clock.agreement.skewedPeers(own: clock.wall.time(at: now), at: now)
-        let nodes = members.filter { skewed.contains($0.id) }
+        let nodes = members.filter { node in
+            skewed.contains(node.id) && !node.faults.contains { $0.kind == .clockOff }
+        }
         guard !nodes.isEmpty else { return nil }
         let text =
             "the clock of \(list(nodes)) is more than \(Int(ClockReadings.tolerance.seconds)) s "

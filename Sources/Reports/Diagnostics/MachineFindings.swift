@@ -63,7 +63,8 @@ struct MachineFindings {
             return "cannot connect to node \(peer.name) at \(peer.address.host) on "
                 + (fault.kind == .peerClosed ? "\(peer.address.port)/tcp" : ranks)
         case .gpuLost, .gpuDriverFailing, .gpuSpecOutdated, .gpuSpecMissing, .gpuBusy,
-            .gpuDriverMismatch, .gpuDriverAwaited, .gpuUVMMissing:
+            .gpuDriverMismatch, .gpuDriverAwaited, .gpuUVMMissing, .userMismatch, .clockOff,
+            .gpuGone, .failsTasks:
             return fault.predicate
         }
     }
@@ -99,7 +100,10 @@ extension MachineFault {
         case .rankPortsClosed: .rankPortsClosed
         case .peerClosed, .peerRankPortsClosed: .linkClosed
         case .unmounted: .mountMissing
-        case .gpuLost: .gpuLost
+        case .gpuLost, .gpuGone: .gpuLost
+        case .userMismatch: .userMismatch
+        case .clockOff: .clockSkew
+        case .failsTasks: .tasksFailing
         case .gpuDriverFailing, .gpuDriverMismatch, .gpuUVMMissing: .gpuDriverFailing
         case .gpuSpecOutdated: .gpuSpecOutdated
         case .gpuSpecMissing, .gpuBusy, .gpuDriverAwaited: nil

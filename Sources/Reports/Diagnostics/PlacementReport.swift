@@ -288,9 +288,10 @@ struct PlacementReport {
     /// Describes a resource shortage that this node has but does not advertise to peers.
     private var localShortage: String? {
         let stealer = scheduler.stealer
-        if scheduler.failures.hasBackedOff(from: record.listedID) {
+        if scheduler.failures.hasBackedOff(from: record) {
+            let family = record.spec.arrayRole == nil ? "tasks like it" : "members of the array"
             return
-                "members of the array have failed at once here, so the node or some of its GPUs leave it to others"
+                "\(family) have failed at once here, so the node or some of its GPUs leave it to others"
         }
         if stealer.isBlockedByOveruse(record.demand(on: node, membership)) {
             return "the node has no room: its running tasks use more than they reserve"

@@ -2,7 +2,8 @@ package import Model
 package import Scheduling
 package import Table
 
-/// Adds up the usage of each submitter over a node's task table, in short steps.
+/// Adds up the usage of each submitter over a node's task table, in short steps, and then
+/// what the nodes' daily totals have of removed tasks.
 ///
 /// The table may change between steps. An attempt still counts only once, because a chunk's row and
 /// its entry on a result page are read in the same step.
@@ -13,10 +14,13 @@ package struct UsageScan: Sendable {
     package private(set) var oldestSubmission: WallTime?
     /// Whether the whole table has been read.
     package private(set) var isDone = false
+    /// Whether removed tasks count with a share of a day, at the period's start or end.
+    package private(set) var isApportioned = false
 
     private let period: UsagePeriod
     private let submitters: Set<String>
     private let now: WallTime
+    private var removed: RemovedUsage
     /// The ID of the record at which the scan resumes; `nil` before the scan has begun.
     private var next: TaskID?
     /// The scan's position within an array, if the next record to read is an array.
@@ -33,7 +37,11 @@ package struct UsageScan: Sendable {
     static let stepSize = 1_024
 
     /// Starts a scan for some submitters, or for all; running attempts count up to `now`.
-    package init(_ period: UsagePeriod, submitters: Set<String> = [], now: WallTime) {
+    package init(
+        _ period: UsagePeriod, submitters: Set<String> = [], nodes: [NodeID: NodeUsage] = [:],
+        now: WallTime
+    ) {
+        removed = RemovedUsage(period, nodes)
         self.period = period
         self.submitters = submitters
         self.now = now
@@ -56,11 +64,17 @@ package struct UsageScan: Sendable {
             }
         }
         (next, array, isDone) = (rest, nil, rest == nil)
+        if isDone { isApportioned = removed.add(to: &totals, of: submitters) }
     }
 
     private mutating func add(task: TaskRecord, ranks: [TaskRecord]) {
         let (attempts, state) = (task.attempts.map(UsedAttempt.init), task.state)
         let ended = state.isTerminal ? attempts.last?.ended ?? task.closed : nil
+        removed.subtract(attempts, of: task.spec, closed: task.closed, now: now)
+        for rank in ranks {
+            removed.subtract(
+                rank.attempts.map(UsedAttempt.init), of: rank.spec, closed: task.closed, now: now)
+        }
         guard period.overlaps(from: task.submitted, to: ended) else { return }
         totals[task.spec.submitter, default: UsageTotals()].counts[state, default: 0] += 1
         totals[task.spec.submitter]?
@@ -76,10 +90,13 @@ package struct UsageScan: Sendable {
     private mutating func add(
         array record: TaskRecord, _ report: ArrayReport, _ table: TaskTable, _ budget: inout Int
     ) -> Bool {
-        guard period.overlaps(from: record.submitted, to: record.closed) else { return true }
+        let isInPeriod = period.overlaps(from: record.submitted, to: record.closed)
+        guard isInPeriod || removed.concerns(from: record.submitted, to: record.closed) else {
+            return true
+        }
         var cursor = array.flatMap { $0.id == record.id ? $0 : nil } ?? ArrayCursor(id: record.id)
         var sum = totals[record.spec.submitter] ?? UsageTotals()
-        defer { totals[record.spec.submitter] = sum }
+        defer { if isInPeriod { totals[record.spec.submitter] = sum } }
         while let chunk = report.firstBegunChunk(from: cursor.page * ResultPage.chunkCount) {
             guard budget > 0 else {
                 array = cursor
@@ -96,7 +113,7 @@ package struct UsageScan: Sendable {
     }
 
     /// Adds the usage of the chunks on the cursor's result page to `sum`; returns the chunk count.
-    private func addPage(
+    private mutating func addPage(
         of record: TaskRecord, _ table: TaskTable, _ cursor: inout ArrayCursor,
         to sum: inout UsageTotals
     ) -> Int {
@@ -115,11 +132,12 @@ package struct UsageScan: Sendable {
             // without an end time counts as 0 s.
             let closed = row?.closed ?? result?.started
             sum.add(attempts, of: spec, closed: closed, in: period, now: now)
+            let size = min(array.chunkSize, memberCount - number * array.chunkSize)
+            removed.subtract(attempts, of: spec, memberCount: size, closed: closed, now: now)
             guard period.isAfter(attempts.last?.ended ?? closed),
                 let outcome = row?.outcome ?? result?.outcome
             else { continue }
-            let size = min(array.chunkSize, memberCount - number * array.chunkSize)
-            cursor.earlier.merge(UsageScan.members(of: outcome, count: size), uniquingKeysWith: +)
+            cursor.earlier.merge(outcome.memberCounts(of: size), uniquingKeysWith: +)
         }
         return numbers.count
     }
@@ -131,13 +149,5 @@ package struct UsageScan: Sendable {
             !kept.contains(where: { $0.token == token && $0.ended != nil })
         else { return kept }
         return kept.filter { $0.token ?? token < token } + [UsedAttempt(result)]
-    }
-
-    /// Counts an ended chunk's array members by state, as `ArrayProgress` does.
-    private static func members(of outcome: TaskOutcome, count: Int) -> [TaskState: Int] {
-        guard outcome.kind == .failed else { return [outcome.kind.phase.state: count] }
-        let bitmap = outcome.reason.outputs.failedMembers
-        let failed = bitmap.map { (0..<count).count(where: $0.contains) } ?? 0
-        return failed == 0 ? [.failed: count] : [.failed: failed, .complete: count - failed]
     }
 }

@@ -31,6 +31,30 @@ package struct UsagePeriod: Hashable, Sendable {
         // Subtract as `Double`: these times come from peers, and could overflow an integer.
         return max(Double(last.milliseconds) - Double(first.milliseconds), 0) / 1_000
     }
+
+    /// The length of a day, in milliseconds.
+    static let dayMilliseconds: Int64 = 86_400_000
+
+    /// The period of one day in UTC, by its number since 1970.
+    init(day: Int64) {
+        self.init(since: Self.start(ofDay: day), until: Self.start(ofDay: day &+ 1))
+    }
+
+    /// The number of the day in UTC that has this time.
+    static func day(of time: WallTime) -> Int64 { max(time.milliseconds, 0) / dayMilliseconds }
+
+    /// The days that the period touches: those that it covers, and each that it covers in part.
+    var dayRuns: [UsagePeriod] {
+        let (first, last) = (since.map(Self.day), until.map(Self.day))
+        let whole = UsagePeriod(
+            since: first.map { Self.start(ofDay: $0 &+ 1) }, until: last.map(Self.start))
+        let edges = Set([first, last].compactMap { $0 }).sorted().map(UsagePeriod.init(day:))
+        return edges + (first == nil || first != last ? [whole] : [])
+    }
+
+    private static func start(ofDay day: Int64) -> WallTime {
+        WallTime(milliseconds: day &* dayMilliseconds)
+    }
 }
 
 /// The cluster resources that one submitter's tasks have used.
@@ -69,7 +93,9 @@ package struct UsageTotals: Hashable, Sendable {
             guard period.overlaps(from: start, to: end) else { continue }
             let whole = UsagePeriod().seconds(from: start, to: end)
             let seconds = period.seconds(from: start, to: end)
-            add(spec, attempt.usage, seconds: seconds, share: whole > 0 ? seconds / whole : 1)
+            add(
+                Reservation(spec), attempt.usage, seconds: seconds,
+                share: whole > 0 ? seconds / whole : 1)
             if attempt.ended == nil, attempt.hasEnded || takenOver != nil { estimatedAttempts += 1 }
         }
         guard let last = attempts.last, last.number > 1, !period.isAfter(last.claimed) else {
@@ -80,10 +106,51 @@ package struct UsageTotals: Hashable, Sendable {
         missingAttempts += Int(numbers.max() ?? 0) - numbers.count
     }
 
+    /// Adds the part of an ended attempt that lies in `period`; its tasks count where it ends.
+    mutating func add(_ run: EndedRun, in period: UsagePeriod) {
+        guard period.overlaps(from: run.start, to: run.end) else { return }
+        let whole = UsagePeriod().seconds(from: run.start, to: run.end)
+        let seconds = period.seconds(from: run.start, to: run.end)
+        add(run.reservation, run.usage, seconds: seconds, share: whole > 0 ? seconds / whole : 1)
+        guard period.overlaps(from: run.end, to: run.end) else { return }
+        counts.merge(run.counts, uniquingKeysWith: &+)
+    }
+
+    /// Adds `share` of what `other` has beyond `known`; returns whether that is anything.
+    @discardableResult
+    mutating func add(
+        _ other: UsageTotals, beyond known: UsageTotals = UsageTotals(), share: Double = 1
+    )
+        -> Bool
+    {
+        let before = self
+        // Equal sums differ in their last bits if their terms came in another order.
+        func rest(_ all: Double, _ part: Double) -> Double {
+            all - part > all * 1e-9 ? (all - part) * share : 0
+        }
+        for figure in Self.figures {
+            self[keyPath: figure] += rest(other[keyPath: figure], known[keyPath: figure])
+        }
+        for (name, all) in other.resourceSeconds {
+            let more = rest(all, known.resourceSeconds[name] ?? 0)
+            if more > 0 { resourceSeconds[name, default: 0] += more }
+        }
+        for (state, all) in other.counts {
+            let more = Int(rest(Double(all), Double(known.counts[state] ?? 0)).rounded())
+            if more > 0 { counts[state, default: 0] &+= more }
+        }
+        return self != before
+    }
+
+    /// The sums that all resources have, in the order of their encoding.
+    static var figures: [WritableKeyPath<UsageTotals, Double>] {
+        [\.coreSeconds, \.reservedCoreSeconds, \.cpuSeconds, \.byteSeconds, \.reservedByteSeconds]
+    }
+
     /// Adds the usage of an attempt over a span of `seconds`; `share` is that span as a fraction of
     /// the attempt's run time.
     private mutating func add(
-        _ spec: TaskSpec, _ usage: ResourceUsage?, seconds: Double, share: Double
+        _ spec: Reservation, _ usage: ResourceUsage?, seconds: Double, share: Double
     ) {
         let reserved = spec.resources
         let cores = Double(reserved.cpuMillis) / 1_000 * seconds
@@ -103,21 +170,29 @@ package struct UsageTotals: Hashable, Sendable {
 /// What a usage report needs of an attempt, from its row or from a result page.
 struct UsedAttempt {
     let token: FencingToken?
-    let number: UInt32
+    let node: NodeID?
+    let count: AttemptCount
+    /// The attempt's result; `nil` while it has none.
+    let outcome: TaskOutcome?
     let claimed: WallTime?
     let started: WallTime?
     let ended: WallTime?
     let hasEnded: Bool
     let usage: ResourceUsage?
 
+    var number: UInt32 { count.used }
+
     init(_ row: AttemptRow) {
-        (token, number, claimed) = (row.token, row.count.used, row.claimed)
+        (token, node, count, claimed) = (row.token, row.node, row.count, row.claimed)
+        outcome = TaskOutcome.Kind.allCases.first { $0.phase == row.phase }
+            .map { TaskOutcome(kind: $0, reason: row.reason) }
         (started, ended, usage) = (row.started, row.ended, row.usage)
         hasEnded = row.phase.isTerminal
     }
 
     init(_ result: ChunkResult) {
-        (token, number, claimed) = (result.token, result.count.used, result.started)
+        (token, node, count, claimed) = (result.token, result.node, result.count, result.started)
+        outcome = result.outcome
         (started, ended, usage) = (result.started, result.ended, result.usage)
         hasEnded = true
     }

@@ -104,7 +104,8 @@ extension BundleWriter {
         let machine = ProcessInfo.processInfo.physicalMemory
         guard cgroups.isUsable else { return machine }
         return spec.unnamedLimits.contains(.memory)
-            ? configuration.capacity?.memoryBytes ?? machine : spec.resources.memoryBytes
+            ? min(configuration.capacity?.memoryBytes ?? machine, spec.memoryCapBytes ?? .max)
+            : spec.resources.memoryBytes
     }
 
     /// The mount of the task's own cgroup, from which Java, Go, .NET and others read their limits.

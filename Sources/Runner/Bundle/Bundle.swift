@@ -252,9 +252,11 @@ struct BundleWriter {
         var resources = OCIConfiguration.Resources(
             devices: [.init(allow: false, access: "rwm")], cpu: cpu,
             pids: ["limit": Int(spec.pidsLimit)])
-        if !spec.unnamedLimits.contains(.memory) {
-            var memory = ["limit": spec.resources.memoryBytes]
-            if cgroups.countsSwap { memory["swap"] = spec.resources.memoryBytes }
+        if let limit = spec.unnamedLimits.contains(.memory)
+            ? spec.memoryCapBytes : spec.resources.memoryBytes
+        {
+            var memory = ["limit": limit]
+            if cgroups.countsSwap { memory["swap"] = limit }
             resources.memory = memory
         }
         return resources

@@ -85,6 +85,7 @@ struct ContainerMaker {
             if spec.options.terminal != nil || spec.options.hasInput {
                 let kind: AttachSession.Kind = spec.options.terminal != nil ? .terminal : .stream
                 try Files.write(text: kind.rawValue, to: paths.inputMark)
+                if spec.notify == .attached { try Files.write([], to: paths.clientMark) }
             }
             for directory in ["upper", "work"] {
                 try Files.makeDirectory("\(paths.layer)/\(directory)", mode: 0o755)

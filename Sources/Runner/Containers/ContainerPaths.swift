@@ -96,6 +96,8 @@ struct ContainerPaths: Sendable {
     var projectFile: String { "\(layer)/project" }
     /// The file with the `AttachSession.Kind` of the program's input, if it has any.
     var inputMark: String { "\(bundle)/input" }
+    /// Exists if a client has been at the program's input, or waited for the program to start.
+    var clientMark: String { "\(bundle)/had-client" }
     /// The file with the image's stop signal number, if the image sets one.
     var stopSignalFile: String { "\(bundle)/stop-signal" }
 

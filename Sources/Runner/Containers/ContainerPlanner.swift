@@ -18,6 +18,10 @@ struct ContainerPlanner {
     func plan(
         _ wanted: TaskSpec, _ chosen: [Device], _ paths: ContainerPaths, _ notes: inout [String]
     ) throws -> ContainerPlan {
+        // The account may have changed since the node claimed the task.
+        if let mismatch = wanted.namedUser?.mismatchHere {
+            throw EarlyEnd(.declined("UID \(mismatch.user.id) belongs to \(mismatch.holder) here"))
+        }
         let mapped = try rootMapping.apply(to: wanted, paths, &notes)
         let settled = try bundles.confined(try bundles.settleRoot(of: mapped))
         var spec = try images.resolve(settled, paths, &notes)

@@ -112,6 +112,7 @@ final class ExecSessions: @unchecked Sendable {
                     ? "the task does not accept input; run it with --stdin or --tty"
                     : AttemptFact.inputClosed.rawValue)
         }
+        try? Files.write([], to: ContainerPaths(id, configuration).clientMark)
         return pump.opened
     }
 
@@ -132,6 +133,21 @@ final class ExecSessions: @unchecked Sendable {
     func hold(of id: ContainerID) {
         let open = lock.withLock { sessions.values.filter { $0.container == id && !$0.isInput } }
         for session in open { session.pump.excuseSilence() }
+        if isTerminal(id) { lock.withLock { inputs[id] }?.excuseSilence() }
+    }
+
+    /// The containers whose terminal has had no client for `time`, and that have no exec session.
+    func terminals(desertedFor time: Duration) -> [ContainerPaths] {
+        let (inputs, entered) = lock.withLock {
+            (self.inputs, Set(sessions.values.filter { !$0.isInput }.map(\.container)))
+        }
+        return inputs.filter { $1.silence > time && !entered.contains($0) && isTerminal($0) }
+            .map { ContainerPaths($0.key, configuration) }.filter { Files.exists($0.clientMark) }
+    }
+
+    private func isTerminal(_ id: ContainerID) -> Bool {
+        Files.text(ContainerPaths(id, configuration).inputMark)
+            == AttachSession.Kind.terminal.rawValue
     }
 
     /// Whether a container's piped input was cut off by a client timeout or a daemon restart.

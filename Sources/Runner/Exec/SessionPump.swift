@@ -137,6 +137,9 @@ final class SessionPump: @unchecked Sendable {
     /// Whether the input was ended because its client was silent.
     var isAbandoned: Bool { lock.withLock { input.isAbandoned } }
 
+    /// How long ago a client was last heard.
+    var silence: Duration { lock.withLock { .now - lastHeard } }
+
     /// Restarts the client's timeout, after a delay that the client did not cause.
     func excuseSilence() { lock.withLock { lastHeard = .now } }
 

@@ -74,7 +74,9 @@ final class MemoryWatch: Sendable {
         let rest = others.reduce(0) { $0 + (cgroups.workingMemory(of: $1.sharedGroup) ?? 0) }
         let atStart = known.withLock { $0[paths.id]?.othersAtStart } ?? rest
         let used = cgroups.chargedPeak(of: paths.sharedGroup) ?? MemoryPeak(of: paths).bytes
-        guard used > 0,
+        // A task that has reached its submitter's limit was not killed for the others.
+        let cap = cgroups.memoryLimit(of: paths.sharedGroup) ?? .max
+        guard used > 0, used < cap - cap / 20,
             Self.isCrowdedOut(using: used, others: rest, atStart: atStart, capacity: capacityBytes)
         else { return nil }
         return Victim(id: paths.id, cause: .displaced, usedBytes: used)

@@ -1,4 +1,4 @@
-package import Model
+import Model
 
 /// Finds out whether this node's clock is a minute away from those of most nodes.
 ///

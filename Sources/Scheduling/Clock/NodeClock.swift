@@ -36,8 +36,15 @@ package struct NodeClock: Sendable {
         watch.cautiousTime(own: wall.time(at: now), at: now)
     }
 
-    /// How far this node's clock is ahead of most others; `nil` if they agree within a minute.
-    package func lead(at now: Instant) -> Duration? { watch.lead(of: wall.time(at: now), at: now) }
+    /// The fault of a clock that is a minute or more away from most others.
+    package func faults(at now: Instant) -> [MachineFault] {
+        guard let lead = watch.lead(of: wall.time(at: now), at: now) else { return [] }
+        // Round to minutes, so that the text does not change with each reading.
+        let size = Duration.seconds((abs(lead.seconds) / 60).rounded() * 60).shortText
+        return [
+            MachineFault(.clockOff, "\(size) \(lead > .zero ? "ahead of" : "behind") its peers'")
+        ]
+    }
 
     /// Compares the clock with those of a few peers, if that is due; call it every few seconds.
     package mutating func compare(with panel: ClockPanel, at now: Instant) -> [Action] {

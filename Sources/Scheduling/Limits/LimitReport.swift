@@ -96,9 +96,11 @@ package struct LimitReport {
         var status = LimitStatus(submitter: submitter.isEmpty ? nil : submitter)
         for kind in LimitKind.allCases {
             status.limits[kind] = ledger.limits.limit(kind, of: submitter)
-            status.used[kind] =
-                kind == .tasks
-                ? ledger.unfinished.count(of: submitter, arrays) : kind.amount(in: reserved)
+            if !kind.isTime {
+                status.used[kind] =
+                    kind == .tasks
+                    ? ledger.unfinished.count(of: submitter, arrays) : kind.amount(in: reserved)
+            }
             let key = LimitTable.Key(submitter: submitter, kind: kind)
             if !submitter.isEmpty, ledger.limits[key] != .unset { status.own.insert(kind) }
         }

@@ -33,6 +33,8 @@ package struct LimitTable: RegisterMap {
     private(set) var fingerprint: UInt64 = 0
     /// How many registers hold an actual limit (`atMost`).
     private var amountCount = 0
+    /// Whether a register is about time, even an unset one; releases before 0.7.0 cannot read those.
+    package private(set) var hasTimeRows = false
 
     // MARK: Changes
 
@@ -49,6 +51,7 @@ package struct LimitTable: RegisterMap {
         }
         registers[row.key] = row
         account(for: row, by: 1)
+        hasTimeRows = hasTimeRows || row.key.kind.isTime
         return true
     }
 
@@ -60,9 +63,11 @@ package struct LimitTable: RegisterMap {
                 .invalid, "a submitter's name has 1 to \(TaskSpec.submitterSizeBytesMax) bytes")
         }
         guard !change.settings.isEmpty else {
-            throw Refusal(.invalid, "no limit is named; give gpus, cpus, memory or tasks")
+            throw Refusal(
+                .invalid, "no limit is named; give gpus, cpus, memory, tasks or a timeout")
         }
-        let rows = change.settings.map { kind, setting in
+        let settings = change.settings.filter { hasTimeRows || !$0.isTime || $1 != .unset }
+        let rows = settings.map { kind, setting in
             let key = Key(submitter: submitter, kind: kind)
             let stamp = max(UInt64(clamping: wall.milliseconds), (registers[key]?.stamp ?? 0) + 1)
             return Row(key: key, setting: setting, stamp: min(stamp, Self.stampMax))

@@ -137,11 +137,11 @@ struct Preemptor: Sendable {
                         .map { !hold.yields(to: $0, since: request.waiter.since) } ?? true
                 }
             }
-            // Do not preempt for an array member that is likely to fail here at once.
+            // Do not preempt for a task that is likely to fail here at once.
             let waiterCount = waiters.count
             waiters.removeAll { request in
                 arrays.candidate(request.waiter.task, rules.table)
-                    .flatMap { failures.allowance(for: $0.spec, rules.table, membership, at: now) }
+                    .flatMap { failures.allowance(for: $0, rules.table, membership, at: now) }
                     .map { $0.memberCount < .max || !$0.avoidedGPUs.isEmpty } ?? false
             }
             if waiters.count < waiterCount {

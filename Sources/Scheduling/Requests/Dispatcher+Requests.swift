@@ -100,6 +100,7 @@ extension Dispatcher {
         guard let record = context.table.record(task) else { throw .noSuchTask(task) }
         let wall = context.moment.wall
         try update.check(record, context.table, at: wall)
+        try limits.table.check(update, of: record.spec)
         if update.isFirst == true { try checkFirstCount(of: record.spec) }
         let registers = TaskUpdates(update, after: record.updates ?? TaskUpdates(), at: wall)
         guard registers.changesSpec else { throw Refusal(.invalid, "the update changes nothing") }
@@ -158,6 +159,11 @@ extension Dispatcher {
     package mutating func changeLimits(
         _ change: LimitChange, for id: RequestID, _ context: AdmissionContext
     ) throws(Refusal) -> [Action] {
+        if change.settings.contains(where: { $0.isTime && $1 != .unset }),
+            let refusal = context.features.refusal(of: .release7, to: "limit the time of tasks")
+        {
+            throw refusal
+        }
         // Unsetting a limit is allowed even if some node is too old to support limits.
         if change.settings.values.contains(where: { $0 != .unset }),
             let refusal = context.features.refusal(of: .release3, to: "enforce limits")
@@ -180,6 +186,9 @@ extension Dispatcher {
         var spec = try context.content.data.catalog.resolving(spec, known: known, at: wall)
         spec.prepareForUpdates(
             known: known, mayUpdate: context.features.isOpen(.release7), at: wall)
+        if !mutation.isOn(.ignoresTimeoutLimit) {
+            try limits.table.settleTime(of: &spec, known: known)
+        }
         if known == nil, spec.firstSince != nil { try checkFirstCount(of: spec) }
         spec.dataHolders = dataHolders(of: spec, context)
         let submission = try Submission(

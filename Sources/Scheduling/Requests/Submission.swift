@@ -31,6 +31,7 @@ struct Submission: Sendable {
         // Keep the first submitter: a retry may use another API token, and older nodes record none.
         if let known { (resolved.submitter, resolved.account) = (known.submitter, known.account) }
         if let known { resolved.submittingTask = known.submittingTask }
+        if let known { resolved.accountName = known.accountName }
         if let known { resolved.hasTrustedSubmitter = known.hasTrustedSubmitter }
         // Reuse the stored sketches: a resubmission must match the stored spec, which has none if
         // an older node accepted it.

@@ -23,6 +23,8 @@ struct ClaimDelays {
     static let cancelRetryInterval: Duration = .seconds(5)
     private static let absenceDelayMin: Duration = .seconds(10)
     private static let absenceDelayMax: Duration = .seconds(3_600)
+    /// How long a node leaves the restart of a task that has failed on it to other nodes.
+    static let restartYield: Duration = .seconds(5)
 
     /// Sets when a denied claim is tried again.
     func retry(
@@ -69,7 +71,16 @@ struct ClaimDelays {
             stealer.postpone(task, until: now + delay)
             if delay > .zero { stealer.markHeld(task) }
         }
-        stealer.postpone(task, until: now + RestartBackoff.delay(before: record))
+        let hasFailedHere =
+            !onlyCloses
+            && record.latestAttempt.map { $0.node == node && $0.phase == .failed } == true
+        let yields =
+            hasFailedHere && record.kind.startsAlone
+            && Eligibility.anyPeerMayRun(record.spec, membership)
+        stealer.postpone(
+            task,
+            until: now + RestartBackoff.delay(before: record) + (yields ? Self.restartYield : .zero)
+        )
     }
 
     /// The lock request that closes a canceled, unheld task; also sets when to retry the close.

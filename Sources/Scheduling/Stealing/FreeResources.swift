@@ -5,7 +5,9 @@ import Table
 struct FreeResources: Sendable {
     var capacity: Resources
     /// How many of the node's GPUs are occupied by programs outside Magpie.
-    var busyGPUCount: UInt32 = 0
+    private var busyGPUCount: UInt32 = 0
+    /// How many of the free GPUs share their time with such programs.
+    private var slowGPUCount: UInt32 = 0
     /// What the node's tasks use beyond their reservations.
     var overuse = Overuse()
     /// The reservations of the node's tasks and pending claims.
@@ -35,6 +37,11 @@ struct FreeResources: Sendable {
     }
 
     // MARK: Events
+
+    /// Sets how many GPUs outside programs occupy, and how many more they slow down.
+    mutating func withhold(busy: Int, slow: Int) {
+        (busyGPUCount, slowGPUCount) = (UInt32(busy), UInt32(slow))
+    }
 
     mutating func reserve(_ resources: Resources) {
         reserved.add(resources)
@@ -95,8 +102,16 @@ struct FreeResources: Sendable {
     }
 
     /// The load, 0…1, that programs outside Magpie add when this node's steal delay is computed.
-    var outsideLoad: Double {
-        pressure.map { $0.outsideLoad > 0 ? min(1, Self.loadStep + $0.outsideLoad) : 0 } ?? 0
+    ///
+    /// It is 1 for a task that would get a GPU on which they compute.
+    func outsideLoad(for resources: Resources) -> Double {
+        let gpu = ResourceCounts.gpu
+        if slowGPUCount > 0, resources.counts[gpu] > 0,
+            resources.counts[gpu] + slowGPUCount > room().counts[gpu]
+        {
+            return 1
+        }
+        return pressure.map { $0.outsideLoad > 0 ? min(1, Self.loadStep + $0.outsideLoad) : 0 } ?? 0
     }
 
     func room(freeing freed: Resources = .zero) -> Resources {

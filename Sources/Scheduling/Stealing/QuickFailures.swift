@@ -1,74 +1,49 @@
-import Messaging
+import Execution
 import Gossip
+import Messaging
 package import Model
-import Table
+package import Table
 
-/// Keeps an array off this node, or one of its GPUs, if the array's members fail quickly there.
+/// Keeps a `TaskFamily` off this node, or one of its GPUs, if its tasks fail quickly there.
 ///
-/// A faulty node or GPU is always free, and so would get most of the array's members. The backoff
-/// applies only while the array works elsewhere, so a script that fails everywhere is not slowed
-/// down.
+/// A faulty node or GPU is always free, and so would get most of the tasks. The backoff applies
+/// only while the family works elsewhere, so a script that fails everywhere is not slowed down.
 ///
-/// Source: decision 111.
+/// Source: decisions 111 and 125.
 package struct QuickFailures: Sendable {
-    /// The current restrictions on an array on this node.
+    private typealias Place = FailureHistory.Place
+
+    /// The current restrictions on a family on this node.
     struct Allowance {
-        /// How many more of the array's members may start.
+        /// How many more of the family's tasks may start.
         var memberCount = Int.max
-        /// The `shortName` of each GPU that the array must not get.
+        /// The `shortName` of each GPU that the family must not get.
         var avoidedGPUs: Set<String> = []
-    }
-
-    private enum Place: Hashable {
-        case node(NodeID)
-        case ownGPU(String)
-    }
-
-    /// The results of an array's latest members on one node or GPU.
-    private struct Streak {
-        /// The quick failures in a row.
-        var count = 0
-        var backoffCount = 0
-        var backoffEnd = Instant.zero
-        var lastSuccess: Instant?
-    }
-
-    private struct Attempt {
-        let token: FencingToken
-        let node: NodeID
-        var gpus: [String] = []
-        var started: Instant?
-        var hasEnded = false
-
-        var places: [Place] { [.node(node)] + gpus.map(Place.ownGPU) }
-    }
-
-    private struct History {
-        var streaks: [Place: Streak] = [:]
-        /// The newest attempt of each chunk that is not closed.
-        var attempts: [Int: Attempt] = [:]
-        /// The longest run among this node's quick failures.
-        var failureTime = Duration.zero
-        /// The places (this node, or its GPUs) with `streakMin` quick failures in a row.
-        var suspects: Set<Place> = []
     }
 
     /// After how many quick failures in a row a node or GPU backs off.
     package static let streakMin = 3
     /// The longest run that counts as a quick failure; enough to load a framework and a model.
     package static let quickTime: Duration = .seconds(60)
-    /// The first backoff after repeated quick failures; it doubles up to `doublingsMax` times.
+    /// The first backoff after repeated quick failures; it doubles each time.
     package static let backoffMin: Duration = .seconds(60)
-    private static let doublingsMax = 10
-    /// How long a node or GPU still counts as working after an array member succeeded on it.
+    /// How long a node or GPU still counts as working after a task succeeded on it.
     package static let gapMax: Duration = .seconds(5)
-    /// How often an array member that was held back is reconsidered.
+    /// How often a task that was held back is reconsidered.
     static let lookInterval: Duration = .milliseconds(250)
+    /// How long a program's history lasts after its last quick failure here.
+    static let memoryTime: Duration = .seconds(3_600)
+    /// The most families with a history, above which no program gets one.
+    private static let historiesMax = 4_096
 
     private let node: NodeID
     private let mutation: NodeMutation?
-    /// The history of each open array that has started.
-    private var arrays: [TaskID: History] = [:]
+    /// The history of each open array that has started, and of each program that has failed here.
+    private var histories: [TaskFamily: FailureHistory] = [:]
+    /// The submitters who have a program with a history; other tasks cost no lookup.
+    private var submitters: Set<String?> = []
+    /// This node's attempts at single tasks that have not ended.
+    private var running: [TaskID: FencingToken] = [:]
 
     init(node: NodeID, mutation: NodeMutation?) { (self.node, self.mutation) = (node, mutation) }
 
@@ -76,112 +51,134 @@ package struct QuickFailures: Sendable {
 
     /// A record has changed; it is `nil` when the table no longer has it.
     mutating func observe(
-        _ task: TaskID, _ record: TaskRecord?, _ table: TaskTable, at now: Instant
+        _ task: TaskID, _ record: TaskRecord?, _ table: TaskTable, _ holders: HolderIndex,
+        at now: Instant
     ) {
         guard let record, let chunk = record.spec.chunk else {
-            if !arrays.isEmpty, record == nil || record?.outcome != nil { arrays[task] = nil }
-            return
+            if !histories.isEmpty, record == nil || record?.outcome != nil {
+                histories[.array(task)] = nil
+            }
+            guard let record else { return running[task] = nil }
+            return observe(single: record, table, holders, at: now)
         }
-        guard
-            arrays[chunk.array] != nil
-                || table.record(chunk.array).map({ $0.outcome == nil }) == true
-        else { return }
-        var history = arrays.removeValue(forKey: chunk.array) ?? begin(chunk.array, table, at: now)
-        if let row = record.latestAttempt { observe(row, of: chunk, in: &history, at: now) }
-        if record.outcome != nil { history.attempts[chunk.number] = nil }
-        arrays[chunk.array] = history
+        let family = TaskFamily.array(chunk.array)
+        if histories[family] == nil {
+            guard table.record(chunk.array).map({ $0.outcome == nil }) == true else { return }
+            histories[family] = begin(with: table.chunkRows(of: chunk.array), at: now)
+        }
+        histories[family]?.observe(record, at: now)
     }
 
-    /// Builds an array's history from the task table, since array members may have started before
-    /// this daemon did.
-    private func begin(_ array: TaskID, _ table: TaskTable, at now: Instant) -> History {
-        var history = History()
-        for record in table.chunkRows(of: array) where record.outcome == nil {
-            guard let row = record.latestAttempt, let chunk = record.spec.chunk,
-                !row.phase.isTerminal
-            else { continue }
-            observe(row, of: chunk, in: &history, at: now)
+    private mutating func observe(
+        single record: TaskRecord, _ table: TaskTable, _ holders: HolderIndex, at now: Instant
+    ) {
+        guard let row = record.latestAttempt else { return }
+        var hasEndedHere = false
+        if row.node == node, !row.phase.isTerminal, record.outcome == nil {
+            running[record.id] = row.token
+        } else if !running.isEmpty {
+            hasEndedHere = running.removeValue(forKey: record.id) == row.token
+        }
+        let isFailure = hasEndedHere && record.hasFailedQuickly
+        guard isFailure || submitters.contains(record.spec.submitter),
+            let family = TaskFamily(record.spec)
+        else { return }
+        if isFailure, histories[family] == nil, histories.count < Self.historiesMax {
+            let held = holders.tasks(ofSubmitter: record.spec.submitter ?? "").compactMap(
+                table.record)
+            histories[family] = begin(with: held.filter { TaskFamily($0.spec) == family }, at: now)
+            submitters.insert(record.spec.submitter)
+        }
+        histories[family]?.observe(record, isNew: hasEndedHere, at: now)
+    }
+
+    /// Starts a history with the attempts that are under way.
+    private func begin(with records: [TaskRecord], at now: Instant) -> FailureHistory {
+        var history = FailureHistory(node: node)
+        for record in records
+        where record.outcome == nil && record.latestAttempt?.phase.isTerminal == false {
+            history.observe(record, at: now)
         }
         return history
     }
 
-    private func observe(
-        _ row: AttemptRow, of chunk: ChunkSpec, in history: inout History, at now: Instant
-    ) {
-        let known = history.attempts[chunk.number].flatMap { $0.token == row.token ? $0 : nil }
-        // Count each attempt once. If one of this node's attempts has ended and is not in
-        // `history`, it was counted earlier.
-        guard known?.hasEnded != true, known != nil || row.node != node || !row.phase.isTerminal
-        else { return }
-        var attempt = known ?? Attempt(token: row.token, node: row.node)
-        if row.node == node, attempt.gpus.isEmpty, !row.reason.isEmpty {
-            attempt.gpus = row.reason.gpus?.names ?? []
-        }
-        if row.started != nil { attempt.started = attempt.started ?? now }
-        attempt.hasEnded = row.phase.isTerminal
-        history.attempts[chunk.number] = attempt
-        guard row.phase == .complete || row.phase == .failed else { return }
-        let runTime = row.started.flatMap { start in row.ended.map { $0 - start } } ?? .zero
-        let isQuickFailure =
-            row.phase == .failed && runTime < Self.quickTime
-            && row.outputs.failedMembers.map { (0..<chunk.indices.count).allSatisfy($0.contains) }
-                != false
-        for place in attempt.places {
-            var streak =
-                isQuickFailure ? history.streaks[place] ?? Streak() : Streak(lastSuccess: now)
-            defer { history.streaks[place] = streak }
-            if isQuickFailure { streak.count += 1 } else { history.suspects.remove(place) }
-            guard isQuickFailure, row.node == node else { continue }
-            history.failureTime = max(history.failureTime, runTime)
-            guard streak.count >= Self.streakMin, streak.backoffEnd <= now else { continue }
-            streak.backoffEnd =
-                now + Self.backoffMin * (1 << min(streak.backoffCount, Self.doublingsMax))
-            streak.backoffCount += 1
-            history.suspects.insert(place)
+    /// Finds the places at fault, and forgets old histories; call it every few seconds.
+    package mutating func keepHouse(_ table: TaskTable, at now: Instant) {
+        submitters = []
+        for (family, history) in histories {
+            if !history.suspects.isEmpty { histories[family]?.findCulprits(at: now) }
+            guard case .program(let submitter, _, _) = family else { continue }
+            guard let failure = history.lastFailure, now - failure.time < Self.memoryTime else {
+                histories[family] = nil
+                continue
+            }
+            submitters.insert(submitter)
+            histories[family]?.attempts = history.attempts.filter { table.record($0.key) != nil }
         }
     }
 
     // MARK: Queries
 
-    /// Whether members of an array keep failing on this node, or on one of its GPUs.
-    package func hasBackedOff(from array: TaskID) -> Bool {
-        arrays[array]?.suspects.isEmpty == false
+    /// Whether tasks like this one keep failing on this node, or on one of its GPUs.
+    package func hasBackedOff(from record: TaskRecord) -> Bool {
+        let family = record.spec.array == nil ? TaskFamily(record.spec) : .array(record.id)
+        return family.flatMap { histories[$0] }?.suspects.isEmpty == false
     }
 
-    /// How this node restricts a chunk's array after its members failed quickly here; `nil` if
+    /// The fault of a node on which a family keeps failing while it works elsewhere.
+    package var faults: [MachineFault] {
+        let subjects = histories.filter { !$1.culprits.isEmpty }.map { family, history in
+            let gpus = history.culprits.compactMap {
+                if case .ownGPU(let name) = $0 { name } else { nil }
+            }
+            return family.text
+                + (gpus.isEmpty ? "" : " on GPU \(gpus.sorted().joined(separator: ","))")
+        }
+        guard !subjects.isEmpty else { return [] }
+        return [MachineFault(.failsTasks, "\(NameList(Set(subjects).sorted(), shownMax: 2))")]
+    }
+
+    /// How this node restricts a task after others of its family failed quickly here; `nil` if
     /// there are no restrictions.
     func allowance(
-        for spec: TaskSpec, _ table: TaskTable, _ membership: Membership, at now: Instant
+        for record: TaskRecord, _ table: TaskTable, _ membership: Membership, at now: Instant
     ) -> Allowance? {
-        guard let id = spec.chunk?.array, hasBackedOff(from: id), let history = arrays[id],
-            !mutation.isOn(.ignoresQuickFailures)
+        let isSingle = record.spec.chunk == nil
+        guard !isSingle || submitters.contains(record.spec.submitter),
+            let history = TaskFamily(record.spec).flatMap({ histories[$0] }),
+            !history.suspects.isEmpty, !mutation.isOn(.ignoresQuickFailures)
         else { return nil }
-        let running = history.attempts.filter { number, attempt in
+        let running = history.attempts.filter { task, attempt in
             !attempt.hasEnded && (attempt.node == node || membership.isReachable(attempt.node))
-                && table.chunkRow(ChunkID(array: id, number: number)) != nil
+                && table.record(task) != nil
         }.values
         var working = Set(
             history.streaks.filter {
                 $1.count == 0 && $1.lastSuccess.map { now - $0 < Self.gapMax } == true
             }.keys)
         for attempt in running {
-            let hasOutlived =
-                attempt.started.map { now - $0 > history.failureTime * 2 + .seconds(1) } == true
+            // An old run of a program says little once a newer one has failed in its place.
+            let isProof = !isSingle && history.hasOutlived(attempt, at: now)
             working.formUnion(
-                attempt.places.filter { hasOutlived || history.streaks[$0]?.count ?? 0 == 0 })
+                attempt.places.filter { isProof || history.streaks[$0]?.count ?? 0 == 0 })
         }
         guard !working.isEmpty || mutation.isOn(.backsOffAlone) else { return nil }
         let hasWorkingGPU = working.contains { if case .ownGPU = $0 { true } else { false } }
+        // A task that was submitted after the failures waits no longer than the first backoff.
+        let isExcused =
+            history.lastFailure.map { $0.precedes(record) && now - $0.time >= Self.backoffMin }
+            == true
         var allowance = Allowance()
         for place in history.suspects.subtracting(working) {
-            let isOver = history.streaks[place]?.backoffEnd ?? now <= now
+            let isOver = isExcused || history.streaks[place]?.backoffEnd ?? now <= now
             switch place {
             case .ownGPU(let name): if !isOver { allowance.avoidedGPUs.insert(name) }
-            // After a backoff, run one array member to test whether the node has recovered.
+            // After a backoff, run one task to test whether the node has recovered.
             case .node:
-                if !hasWorkingGPU {
-                    allowance.memberCount = isOver && !running.contains { $0.node == node } ? 1 : 0
-                }
+                guard !hasWorkingGPU,
+                    !isSingle || Eligibility.anyPeerMayRun(record.spec, membership)
+                else { continue }
+                allowance.memberCount = isOver && !running.contains { $0.node == node } ? 1 : 0
             }
         }
         return allowance
@@ -189,12 +186,13 @@ package struct QuickFailures: Sendable {
 }
 
 extension QuickFailures.Allowance {
-    /// Whether an array member may be claimed in addition to the tasks chosen in this round.
-    func admits(_ member: TaskSpec, after chosen: [TaskSpec], freeGPUs: [Device]) -> Bool {
-        let wanted = (chosen + [member]).reduce(0) {
+    /// Whether a task may be claimed in addition to those chosen in this round.
+    func admits(_ task: TaskSpec, after chosen: [TaskSpec], freeGPUs: [Device]) -> Bool {
+        let wanted = (chosen + [task]).reduce(0) {
             $0 + Int($1.resources.counts[ResourceCounts.gpu])
         }
-        return chosen.count { $0.chunk?.array == member.chunk?.array } < memberCount
+        let family = TaskFamily(task)
+        return chosen.count { TaskFamily($0) == family } < memberCount
             && (avoidedGPUs.isEmpty
                 || wanted <= freeGPUs.count { !avoidedGPUs.contains($0.shortName) })
     }

@@ -8,7 +8,7 @@ import Table
 extension Scheduler {
     /// Whether this node is known to be able to run a task, once it has room.
     func mayRun(_ spec: TaskSpec) -> Bool {
-        eligibility.check(spec) == nil
+        eligibility.check(spec) == nil && users.allows(spec)
             && (systemFiles.missing(for: spec) == [] || mutation.isOn(.ignoresSystemFiles))
     }
 

@@ -20,6 +20,27 @@ extension Scheduler {
         var batch: [AcquireRequest] = []
         /// Whether the batch takes no more claims, because its last task preempts others.
         var isComplete = false
+        /// How many tasks the round has left to other nodes, since their kind keeps failing here.
+        private var passedCount = 0
+
+        /// The most such tasks in one round; the node does nothing else meanwhile.
+        private static let passedMax = 64
+
+        init(pass: Stealer.Pass, mayClaim: Bool) { (self.pass, self.mayClaim) = (pass, mayClaim) }
+
+        /// Postpones a task whose kind keeps failing here; returns whether the round may go on.
+        ///
+        /// Single tasks wait longer the longer the queue is, so that a round reaches those behind.
+        mutating func pass(over record: TaskRecord, _ stealer: inout Stealer, at now: Instant)
+            -> Bool
+        {
+            let look = QuickFailures.lookInterval
+            let rounds = record.spec.chunk == nil ? 2 * stealer.candidateCount / Self.passedMax : 0
+            stealer.denied(record.id, retryAfter: look * (1 + rounds), at: now)
+            stealer.wake(at: now + look)
+            passedCount += 1
+            return passedCount < Self.passedMax
+        }
 
         /// Makes the lock enforce `--overlap forbid` for the gathered claims.
         ///

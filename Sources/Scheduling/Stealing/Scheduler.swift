@@ -17,6 +17,8 @@ package struct Scheduler: Sendable {
     private(set) var eligibility: Eligibility
     /// Whether this node has the system files that tasks' software needs.
     package var systemFiles: SystemFiles
+    /// Whether tasks' UIDs belong to the same people here.
+    package var users: UserChecks
     /// The tasks whose volumes this node lacks.
     package internal(set) var volumes = MissingVolumes()
     /// The queue of candidates, and this node's free resources.
@@ -31,8 +33,8 @@ package struct Scheduler: Sendable {
     private var planner = RoomPlanner()
     private var returns = ClaimReturns()
     private(set) var slowStart = SlowStart()
-    /// Which arrays keep failing here.
-    package internal(set) var failures: QuickFailures
+    /// Which arrays and programs keep failing here.
+    package var failures: QuickFailures
     /// The waiting multi-node tasks, and which of their ranks this node is to claim.
     private(set) var rankTurn = RankTurn()
     /// When each claim that the lock has not answered yet was requested.
@@ -46,6 +48,10 @@ package struct Scheduler: Sendable {
         eligibility = Eligibility(configuration)
         failures = QuickFailures(node: node, mutation: mutation)
         systemFiles = SystemFiles(takesTasks: configuration.takesTasks, restored: restored)
+        let checksUsers =
+            configuration.takesTasks && configuration.hasUsersToGive
+            && !mutation.isOn(.ignoresUserMismatch)
+        users = UserChecks(isEnabled: checksUsers, restored: restored)
         stealer = Stealer(policy: configuration.policy, capacity: configuration.capacity)
     }
 
@@ -250,7 +256,7 @@ package struct Scheduler: Sendable {
         if stealer.candidateCount > 0 { holders.updateCapacity(membership) }
         if !mayClaim { stealer.giveUpRoom() }
         preemptor.clearDeadline()
-        stealer.withhold(gpuCount: supervisor.devices.busyCount)
+        stealer.withhold(busy: supervisor.devices.busyCount, supervisor.devices.contendedCount)
         let shares = stealer.candidateCount > 1 ? holders.liveShares : holders.shares
         guard let pass = stealer.beginPass(mayAsk: mayAsk, shares: shares, at: now) else {
             return nil
@@ -318,14 +324,13 @@ package struct Scheduler: Sendable {
                 stealer.postpone(record.id, until: now + ClaimDelays.cancelRetryInterval)
                 continue
             }
-            if let allowance = failures.allowance(for: record.spec, table, membership, at: now),
+            if let allowance = failures.allowance(for: record, table, membership, at: now),
                 !allowance.admits(
                     record.spec,
                     after: round.batch.compactMap { arrays.candidate($0.task, table)?.spec },
                     freeGPUs: devices.usable(ResourceCounts.gpu))
             {
-                stealer.denied(record.id, retryAfter: QuickFailures.lookInterval, at: now)
-                stealer.wake(at: now + QuickFailures.lookInterval)
+                guard round.pass(over: record, &stealer, at: now) else { break }
                 continue
             }
             if !mutation.isOn(.skipsSlowStart),
@@ -414,7 +419,8 @@ package struct Scheduler: Sendable {
         var claim = Claim(id: id, session: session, spec: spec, count: count)
         claim.preemptionCount = record.preemptionCount(before: id.token)
         claim.avoidedGPUs =
-            failures.allowance(for: spec, table, membership, at: now)?.avoidedGPUs ?? []
+            failures.allowance(for: record, table, membership, at: now)?.avoidedGPUs ?? []
+        claim.spec.memoryCapBytes = stealer.queue.allowances.limits.memoryCap(of: spec)
         var hasRoom = reserved == spec.resources || stealer.hasRoom(for: spec.resources)
         if request != nil || allowed != nil {
             let rules = preemptor.rules(supervisor.preemptible, stealer, holders, table, at: wall)

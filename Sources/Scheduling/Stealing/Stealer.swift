@@ -51,8 +51,8 @@ package struct Stealer: Sendable {
 
     mutating func resize(to capacity: Resources) { free.capacity = capacity }
 
-    /// Sets how many GPUs are occupied by programs outside Magpie.
-    mutating func withhold(gpuCount: Int) { free.busyGPUCount = UInt32(gpuCount) }
+    /// Sets how many GPUs are occupied by programs outside Magpie, and how many more they slow down.
+    mutating func withhold(busy: Int, _ slow: Int) { free.withhold(busy: busy, slow: slow) }
 
     /// Sets each submitter's allowance; call it before each pass.
     mutating func limit(to allowances: LimitAllowances) { queue.limit(to: allowances) }
@@ -357,8 +357,8 @@ package struct Stealer: Sendable {
             load: load, lag: lag,
             taskCount: free.reserved.count, cores: Double(free.capacity.cpuMillis) / 1_000)
         let wait = policy.wait(for: offer, using: &generator)
-        guard free.outsideLoad > 0, ring.count > 1 else { return wait }
-        return wait + policy.rule.longestWait * free.outsideLoad
+        let outside = ring.count > 1 ? free.outsideLoad(for: resources) : 0
+        return outside > 0 ? wait + policy.rule.longestWait * outside : wait
     }
 
     // MARK: Room

@@ -4,7 +4,7 @@ package import Model
 package struct SentMarks: Hashable, Sendable {
     /// What a message is about; the raw values are positions in the encoding.
     package enum Topic: Int, CaseIterable, Sendable {
-        case start, requeue, timeLimit, end, results
+        case start, requeue, timeLimit, end, results, idleGPU
     }
 
     private var marks = [UInt64](repeating: 0, count: Topic.allCases.count)

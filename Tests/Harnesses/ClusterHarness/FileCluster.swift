@@ -30,6 +30,7 @@ final class FileCluster {
         /// change of usage.
         var space: (disk: DiskRoom, budgetBytes: UInt64)?
         var systemFiles: Set<String> = []
+        var userNames: [UInt32: String] = [:]
         /// The volume source paths that do not exist on this machine.
         var missingVolumes: Set<String> = []
         /// Whether fetches are never answered.
@@ -319,6 +320,10 @@ final class FileCluster {
         case .checkSystemFiles(let paths):
             let missing = paths.filter { !machine.systemFiles.contains($0) }
             events.append((index, .systemFilesChecked(missing: missing)))
+        case .checkUser(let user):
+            let holder = machine.userNames[user.id].flatMap { $0 == user.name ? nil : $0 }
+            events.append(
+                (index, .userChecked(user, holder.map { UserMismatch(user, holder: $0) })))
         case .post(let id, let destination, let text):
             let post = ChatService.Post(node: index, url: destination.url, text: text, time: now)
             if let event = service.take(post, id) { events.append((index, event)) }

@@ -59,6 +59,28 @@ spares_filled_cards() {
     client wait "$task"
 }
 
+names_holders() {
+    local holder
+    sed -i 's/MiB|40 %/MiB|0 %/' "$lab/gpu1/usr/share/gpus/cards"
+    holder=$(client run -d --gpus a100:4 sleep 600)
+    await "the cards are taken" says 0 "task $holder of root" client nodes --gpus
+    waits_because . --gpus a100:1 true
+    await "why says so" says 0 'GPUs are held by root .task .* on gpu1, idle for 1m' client -N ssh://root@gpu3 why "$task"
+    says 0 'of root, idle for 1m' client top
+    client cancel "$holder"
+    client wait "$task"
+}
+
+names_removed_card() {
+    cluster down root@gpu1
+    cp "$lab"/gpu1/usr/share/gpus/cards{,.all}
+    sed -i '$d' "$lab/gpu1/usr/share/gpus/cards"
+    says 1 'gpu1 has fewer GPUs than before: 4 of 5' cluster up root@gpu1
+    client -N ssh://root@gpu3 nodes accept gpu1
+    await "all is well" client health
+    mv "$lab"/gpu1/usr/share/gpus/cards{.all,}
+}
+
 avoids_bad_places() {
     says 1 'failed on: gpu1 GPU 2 \(([3-5]) of \1 there\)$' client run --gpus a100:1 --array 1-18 sh -c '! test -e /dev/nvidia1 && sleep 1'
     says 1 'failed on: gpu3 \(([3-8]) of \1 there\)$' client run --cpus 4 --best-effort --array 1-24 sh -c 'test $MAGPIE_NODE_NAME != gpu3 && sleep 1'
@@ -167,8 +189,10 @@ case_gpus() {
     check "a task gets the model that it asks for, and no other card" gives_models
     check "stats, nodes, top, the metrics and status show the use" shows_use
     check "a card that a colleague has filled goes to no task" spares_filled_cards
+    check "why and top say who holds a GPU, and since when it idles" names_holders
     check "a sweep avoids a bad GPU and a bad node, and names them" avoids_bad_places
     check "health names a lost card, and a driver that fails or hangs" names_driver_faults
+    check "health names a card that is gone after a restart, until that is accepted" names_removed_card
     check "GPU tasks wait for the driver's first answer, and others do not" awaits_slow_driver
     check "health and doctor name a missing /dev/nvidia-uvm, and its cure" names_missing_uvm
     check "an outdated spec is named, and tasks without an image run" outlives_old_spec

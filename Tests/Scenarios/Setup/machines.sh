@@ -80,14 +80,14 @@ cures_new_address() {
 }
 
 admits_colleagues() {
-    says 1 'sudo gpasswd -a lab magpie.*MAGPIE_NODE=ssh://gpu1' client cluster up gpu1
+    says 1 'client cluster add-user lab.*client cluster use gpu1' client cluster up gpu1
     says 1 'lab is not in the group magpie' client cluster status gpu1
-    paste_on gpu1
+    cluster add-user lab
     says 0 '^gpu1 +up .* root ' client cluster status gpu1
     says 1 'requires the role admin' client -N ssh://gpu1 nodes drain gpu2
     says 0 drained client nodes drain gpu2
     client nodes resume gpu2
-    says 1 'requires the role admin' client limits set lab --gpus 1
+    says 1 'requires the role admin' client -N ssh://gpu1 limits set lab --gpus 1
 }
 
 lists_reinstalled_once() {

@@ -35,6 +35,13 @@ extension Connection {
         try await ask(.POST, path(of: node, "forget"))
     }
 
+    /// Accepts that a node has fewer GPUs than before.
+    package func accept(node: String) async throws {
+        _ = try await askNewRoute(for: "notice missing GPUs") {
+            try await ask(.POST, path(of: node, "accept"))
+        }
+    }
+
     /// Evicts a node and, with `cascade`, the nodes that it admitted.
     package func evict(node: String, cascade: Bool) async throws -> EvictionView {
         try await call(.POST, path(of: node, "evict"), EvictRequest(cascade: cascade))

@@ -66,6 +66,17 @@ package struct SSHHost: Hashable, Sendable, CustomStringConvertible {
         return words + ["--", host, command]
     }
 
+    /// The host and its port.
+    package var withoutUser: String {
+        String(description.dropFirst(user.map { $0.count + 1 } ?? 0))
+    }
+
+    /// Another host, with the same user and port; `nil` if `name` is no host name or address.
+    package func sibling(_ name: String) -> SSHHost? {
+        let host = name.contains(":") ? "[\(name)]" : name
+        return try? SSHHost((user.map { "\($0)@" } ?? "") + host + (port.map { ":\($0)" } ?? ""))
+    }
+
     private static func isName(_ name: String, or others: String) -> Bool {
         !name.isEmpty && !name.hasPrefix("-")
             && name.allSatisfy {

@@ -11,11 +11,13 @@ struct LimitsCommand: AsyncParsableCommand {
         discussion: """
             A task stays queued while it would put its submitter over a limit of GPUs, cores or \
             memory. A submission is refused if it would exceed the limit of unfinished tasks. \
-            Preemptible tasks are not counted, and no running task is stopped.
+            Preemptible tasks are not counted. A task without --memory is capped at its \
+            submitter's limit of memory. A change stops no task.
 
             Examples:
               client limits set alice --gpus 2 --cpus 32 --memory 128G --tasks 10000
               client limits set --default --gpus 1
+              client limits set --default --timeout 3d --default-timeout 12h
               client limits set ci --gpus unlimited
               client limits unset alice --gpus
             """,
@@ -73,7 +75,8 @@ struct LimitOwner: ParsableArguments {
 /// `client limits set`: changes the named limits, and keeps the others.
 struct LimitsSetCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "set", abstract: "Set limits of a submitter, or the default (admin only).",
+        commandName: "set",
+        abstract: "Set limits of a submitter, or the default (admins and node admins).",
         discussion: """
             Limits that are not named stay as they are. The value 'unlimited' exempts a submitter \
             from the default, and 0 allows nothing.
@@ -91,10 +94,18 @@ struct LimitsSetCommand: AsyncParsableCommand {
         help: ArgumentHelp(
             "Queued and running tasks; an array counts as its members.", valueName: "count"))
     var tasks: String?
+    @Option(
+        help: ArgumentHelp(
+            "Longest --timeout of a new task; one without gets this.", valueName: "duration"))
+    var timeout: String?
+    @Option(help: ArgumentHelp("The --timeout of a new task that has none.", valueName: "duration"))
+    var defaultTimeout: String?
 
     func validate() throws {
-        guard gpus != nil || cpus != nil || memory != nil || tasks != nil else {
-            throw ValidationError("name a limit: --gpus, --cpus, --memory or --tasks")
+        guard [gpus, cpus, memory, tasks, timeout, defaultTimeout].contains(where: { $0 != nil })
+        else {
+            throw ValidationError(
+                "name a limit: --gpus, --cpus, --memory, --tasks, --timeout or --default-timeout")
         }
     }
 
@@ -110,7 +121,7 @@ struct LimitsSetCommand: AsyncParsableCommand {
                 do {
                     return try text.map(parse)
                 } catch {
-                    throw InvalidInput("--\(kind.name): \(error), or 'unlimited'")
+                    throw InvalidInput("--\(kind.option): \(error), or 'unlimited'")
                 }
             }
             var limits = LimitAmounts()
@@ -118,8 +129,14 @@ struct LimitsSetCommand: AsyncParsableCommand {
             limits.cpus = try read(.cpus, cpus, Quantities.cpus)
             limits.memory = try read(.memory, memory, Quantities.bytes)
             limits.tasks = try read(.tasks, tasks, Self.count)
+            limits.timeout = try read(.timeout, timeout, Self.seconds)
+            limits.defaultTimeout = try read(.defaultTimeout, defaultTimeout, Self.seconds)
             request.limits = limits
         }
+    }
+
+    private static func seconds(_ text: String) throws -> UInt64 {
+        UInt64(exactly: try Quantities.seconds(text).rounded(.up)) ?? .max
     }
 
     private static func count(_ text: String) throws -> UInt64 {
@@ -134,9 +151,9 @@ struct LimitsSetCommand: AsyncParsableCommand {
 struct LimitsUnsetCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "unset",
-        abstract: "Remove limits of a submitter, or the default (admin only).",
+        abstract: "Remove limits of a submitter, or the default (admins and node admins).",
         discussion: """
-            Removes the named limits, or all four if none is named. The submitter then has the \
+            Removes the named limits, or all if none is named. The submitter then has the \
             default limits, if there are any.
             """, aliases: ["rm"])
 
@@ -146,29 +163,47 @@ struct LimitsUnsetCommand: AsyncParsableCommand {
     @Flag(help: "Remove the limit of CPU cores.") var cpus = false
     @Flag(help: "Remove the limit of memory.") var memory = false
     @Flag(help: "Remove the limit of unfinished tasks.") var tasks = false
+    @Flag(help: "Remove the longest time limit.") var timeout = false
+    @Flag(help: "Remove the default time limit.") var defaultTimeout = false
 
     func run() async throws {
-        let flags = [(LimitKind.gpus, gpus), (.cpus, cpus), (.memory, memory), (.tasks, tasks)]
-        let named = flags.filter(\.1).map(\.0)
-        try await owner.send(to: common.node) {
-            $0.unset = (named.isEmpty ? LimitKind.allCases : named).map(\.name)
-        }
+        let flags = [
+            (LimitKind.gpus, gpus), (.cpus, cpus), (.memory, memory), (.tasks, tasks),
+            (.timeout, timeout), (.defaultTimeout, defaultTimeout),
+        ]
+        var named = flags.filter(\.1).map(\.0)
+        // Name only the kinds that are in use, since an older node refuses those about time.
+        if named.isEmpty { named = try await common.connection.limits().kinds }
+        try await owner.send(to: common.node) { $0.unset = named.map(\.name) }
     }
 }
 
+extension LimitKind {
+    fileprivate var option: String { name.replacing("_", with: "-") }
+}
+
 extension LimitsView {
-    /// A table with `USED/LIMIT` in each cell.
+    /// The kinds that are counted, and those about time that anyone has a setting of.
+    fileprivate var kinds: [LimitKind] {
+        LimitKind.allCases.filter { kind in
+            !kind.isTime || defaults[kind] != nil
+                || submitters.contains { $0.own.contains(kind.name) }
+        }
+    }
+
+    /// A table with `USED/LIMIT` in each cell that is counted.
     fileprivate var lines: [String] {
-        var table = Table(header: ["SUBMITTER"] + LimitKind.allCases.map { $0.name.uppercased() })
+        let kinds = kinds
+        var table = Table(header: ["SUBMITTER"] + kinds.map { $0.option.uppercased() })
         func limit(_ kind: LimitKind, _ limits: LimitAmounts) -> String {
             limits[kind].map(kind.number) ?? "-"
         }
-        table.rows.append(["(default)"] + LimitKind.allCases.map { limit($0, defaults) })
+        table.rows.append(["(default)"] + kinds.map { limit($0, defaults) })
         for view in submitters {
-            let cells = LimitKind.allCases.map { kind in
+            let cells = kinds.map { kind in
                 let isInherited = view.limits[kind] != nil && !view.own.contains(kind.name)
-                return "\(kind.number(view.used[kind] ?? 0))/\(limit(kind, view.limits))"
-                    + (isInherited ? " (default)" : "")
+                return (kind.isTime ? "" : "\(kind.number(view.used[kind] ?? 0))/")
+                    + limit(kind, view.limits) + (isInherited ? " (default)" : "")
             }
             table.rows.append([view.submitter ?? "-"] + cells)
         }

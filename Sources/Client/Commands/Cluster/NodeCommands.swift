@@ -10,7 +10,7 @@ struct NodesCommand: AsyncParsableCommand {
         commandName: "nodes", abstract: "List, drain, resume, forget or evict nodes.",
         subcommands: [
             NodesListCommand.self, NodesDrainCommand.self, NodesResumeCommand.self,
-            ForgetCommand.self, EvictCommand.self,
+            NodesAcceptCommand.self, ForgetCommand.self, EvictCommand.self,
         ],
         defaultSubcommand: NodesListCommand.self)
 }
@@ -113,6 +113,18 @@ struct NodesListCommand: AsyncParsableCommand {
         return resources.sorted { $0.key < $1.key }
             .map { "\($0.key)=\($0.value.used)/\($0.value.total)" }.joined(separator: ",")
     }
+}
+
+/// `client nodes accept`: ends the warning about a node's missing GPUs.
+struct NodesAcceptCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "accept", abstract: "Accept that a node has fewer GPUs than before.",
+        discussion: "'client health' then expects the GPUs that the node has now.")
+
+    @OptionGroup var common: CommonOptions
+    @Argument(help: .node) var node: String
+
+    func run() async throws { try await common.connection.accept(node: node) }
 }
 
 /// `client nodes forget`: declares a node gone for good.

@@ -8,7 +8,7 @@ struct UsageCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "usage", abstract: "Show resource usage and task counts by submitter.",
         discussion: """
-            Covers the tasks that the cluster still keeps, by default those of the last 7 days. \
+            Covers the last 400 days, since each node keeps daily totals of what it has run. \
             Running tasks count up to now, and an array counts as its members.
 
             CORE-HOURS, GIB-HOURS and GPU-HOURS are what tasks reserved, times their run time. A \
@@ -17,7 +17,7 @@ struct UsageCommand: AsyncParsableCommand {
 
             Examples:
               client usage --mine
-              client usage --since 2026-11-23 --until 2026-11-24 -o csv
+              client usage --since 2027-01-01 --until 2028-01-01 -o csv
             """)
 
     /// How the report is shown.

@@ -79,11 +79,23 @@ struct UsageTable {
         }
         var start: String?
         // Timestamps of the API sort as text.
-        if let since = report.since, let oldest = report.oldestTask, since < oldest {
+        if let since = report.since,
+            let oldest = [report.oldestTask, report.totalsSince].compactMap({ $0 }).min(),
+            since < oldest
+        {
             start = "the kept history begins at \(ClockZone.local.text(oldest))"
         }
+        func uncounted(_ nodes: [String]?, _ cause: String) -> String? {
+            guard let nodes, !nodes.isEmpty else { return nil }
+            return
+                "\(nodes.joined(separator: ", ")) \(cause); what ran there counts only while its task is kept"
+        }
         return [
-            start,
+            start, uncounted(report.silentNodes, "sent no daily totals (down, or not upgraded)"),
+            uncounted(report.departedNodes, "left the cluster with the daily totals"),
+            report.apportioned == true
+                ? "tasks that are no longer kept count by the day (UTC), so the period's first and "
+                    + "last day are estimates" : nil,
             attempts(
                 \.estimatedAttempts, "attempt was lost with its node; its run time is an estimate",
                 "attempts were lost with their nodes; their run times are estimates"),

@@ -313,7 +313,10 @@ struct JobPlan {
             spec.stdin = true
             spec.terminal = Terminal.sizeHere ?? TerminalView(rows: 24, columns: 80)
             spec.command += words
-        case .allocation: (self[.mode], spec.restart) = (JobMode.allocation.rawValue, "never")
+        case .allocation:
+            (self[.mode], spec.restart) = (JobMode.allocation.rawValue, "never")
+            // The node learns from this terminal that `salloc` is gone.
+            if !arguments.has("no-shell") { spec.terminal = TerminalView(rows: 24, columns: 80) }
         }
     }
 }

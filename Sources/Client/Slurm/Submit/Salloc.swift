@@ -1,6 +1,7 @@
 import APIClient
 import Console
 import ControlAPI
+import Dispatch
 import Glibc
 import JobRuntime
 import OperatingSystem
@@ -32,6 +33,9 @@ struct Salloc: SlurmProgram {
         let reply = try await submission.submit()
         if let notice = reply.notice { Output.error("salloc: warning: \(notice)") }
         let (id, number) = (reply.task.id, JobNumber.of(reply.task.id))
+        let presence = InputForwarder(connection: job.connection, sendsInput: false, terminal: nil)
+        if !arguments.has("no-shell") { presence.begin(.task(id)) }
+        defer { presence.end() }
         let code: Int32
         do {
             let task = try await awaitStart(of: id, job.connection, signals)
@@ -42,7 +46,7 @@ struct Salloc: SlurmProgram {
                 )
             }
             guard !arguments.has("no-shell") else { return }
-            code = try runCommand(in: task, job.plan, signals)
+            code = try await runCommand(in: task, job.plan, signals)
         } catch {
             try? await job.connection.cancel(id)
             throw error
@@ -75,7 +79,7 @@ struct Salloc: SlurmProgram {
         throw ClientFailure("Job allocation \(number) has been revoked; see: client status \(id)")
     }
 
-    private func runCommand(in task: TaskView, _ plan: JobPlan, _ signals: Descriptor) throws
+    private func runCommand(in task: TaskView, _ plan: JobPlan, _ signals: Descriptor) async throws
         -> Int32
     {
         let job = Job(task: task, part: .whole, state: .running, run: task)
@@ -87,6 +91,12 @@ struct Salloc: SlurmProgram {
         process.variables.setSlurm("JOB_NODELIST", "NODELIST", to: job.nodes.joined(separator: ","))
         process.variables[.allocation] = "\(job.number)"
         let child = try process.start().id
+        return await withCheckedContinuation { end in
+            DispatchQueue.global().async { end.resume(returning: Self.wait(for: child, signals)) }
+        }
+    }
+
+    private static func wait(for child: pid_t, _ signals: Descriptor) -> Int32 {
         var status: Int32 = 0
         while waitpid(child, &status, WNOHANG) == 0 {
             // The terminal sends SIGINT and SIGQUIT to the command directly.

@@ -70,7 +70,7 @@ package struct RetryAdvice {
     private mutating func note(_ task: TaskView) {
         guard let spec = task.spec, spec.stdin != true else { return }
         if task.has(.timedOut), let seconds = spec.timeoutSeconds { timeoutSeconds = 2 * seconds }
-        guard task.outOfMemory else { return }
+        guard task.outOfMemory, !task.has(.memoryCapped) else { return }
         if spec.unnamedLimits?.contains("memory") != true, !task.has(.nodeOutOfMemory) {
             memoryBytes = spec.memory.map { 2 * min($0, .max / 2) }
         } else if let peak = task.usage?.memoryPeak, peak > spec.memory ?? 0 {

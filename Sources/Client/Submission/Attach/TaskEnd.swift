@@ -10,8 +10,8 @@ package enum TaskEnd {
     /// Describes how an unsuccessful task ended; `nil` if there is nothing to explain.
     static func words(on task: TaskView) -> String? {
         if task.outOfMemory {
-            // If the node, not just the task, ran out of memory, `reason` has the details.
-            if task.has(.nodeOutOfMemory) { return "ran \(task.reason)" }
+            // If the limit was not the task's own, `reason` has the details.
+            if task.has(.nodeOutOfMemory) || task.has(.memoryCapped) { return "ran \(task.reason)" }
             return "ran out of memory; request more with --memory"
         }
         let isPassive = [.canceled, .lost].contains(task.state)

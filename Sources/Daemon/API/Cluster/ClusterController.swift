@@ -72,36 +72,6 @@ struct ClusterController: Sendable {
         }
         return try .json(view, status: .accepted)
     }
-
-    /// Each submitter's resource usage.
-    func usage(_ context: APIContext) async throws -> Response {
-        let (parameters, now) = (context.query, NodeDriver.wallTime)
-        let period = UsagePeriod(
-            since: try parameters.time("since", now: now),
-            until: try parameters.time("until", now: now))
-        if let since = period.since, since >= period.until ?? now {
-            throw InvalidInput(
-                "the period is empty: since (\(Quantities.text(since))) must be before "
-                    + (period.until.map { "until (\(Quantities.text($0)))" } ?? "now"))
-        }
-        var scan = UsageScan(period, submitters: Set(parameters.getAll("submitter")), now: now)
-        while !scan.isDone {
-            try Task.checkCancellation()
-            scan = try await driver.read { [scan] node in
-                var next = scan
-                node.advance(&next)
-                return next
-            }
-        }
-        let submitters = scan.totals.map(SubmitterUsage.init).sorted {
-            ($1.coreHours, $0.submitter ?? "") < ($0.coreHours, $1.submitter ?? "")
-        }
-        return try .json(
-            UsageReport(
-                since: period.since.map(Quantities.text),
-                until: Quantities.text(period.until ?? now),
-                oldestTask: scan.oldestSubmission.map(Quantities.text), submitters: submitters))
-    }
 }
 
 extension HealthView {

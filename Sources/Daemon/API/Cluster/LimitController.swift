@@ -27,6 +27,15 @@ struct LimitController: Sendable {
                 "this node knows no user, API token or task of the name \(name); the limits are "
                     + "set, so check the spelling, or undo them with 'client limits unset'")
         }
+        let own = view.submitters.first {
+            change.submitter != nil && $0.submitter == change.submitter
+        }
+        let limits = own?.limits ?? view.defaults
+        if let cap = limits.timeout, let usual = limits.defaultTimeout, usual > cap {
+            warnings.append(
+                "the default timeout is above the timeout, so tasks get \(LimitKind.timeout.number(cap))"
+            )
+        }
         view.warnings = warnings
         return try .json(view)
     }

@@ -56,6 +56,26 @@ struct NodeController: Sendable {
         return try .json(EvictionView(evicted: [node.name] + others.sorted()))
     }
 
+    /// Accepts that a node has fewer GPUs than before, and waits until it has said so.
+    func accept(_ context: APIContext) async throws -> Response {
+        let target = try await node(context.id, prefersMember: true)
+        func lacksGPUs() async throws -> Bool {
+            try await nodes().contains {
+                $0.id == target.id && $0.faults.contains { $0.kind == .gpuGone }
+            }
+        }
+        guard try await lacksGPUs() else {
+            throw Refusal(
+                .conflict, "node \(target.name) reports no missing GPU; see 'client health'")
+        }
+        try await driver.ask(.acceptGPUs(target.id), audit: context.audit)
+        for _ in 0..<2 * Self.gossipLooksMax {
+            guard try await lacksGPUs() else { return .accepted }
+            try await Task.sleep(for: Self.gossipLookInterval)
+        }
+        throw Refusal(.unavailable, "node \(target.name) has not confirmed that; try again")
+    }
+
     private func nodes() async throws -> [NodeStatus] {
         try await driver.read { $0.nodes(at: NodeDriver.now) }
     }

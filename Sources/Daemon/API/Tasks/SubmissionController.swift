@@ -95,7 +95,7 @@ struct SubmissionController: Sendable {
         if start == nil { retry.resume(task, results, isFresh: body.fresh == true) }
         if let files = body.current { try retry.apply(files) }
         if let changes = body.changes { try retry.apply(changes) }
-        if !context.caller.owns(task.spec.submitter) { retry.dropSocket() }
+        if !context.caller.owns(task.spec.submitter) { retry.changeHands() }
         return (id, retry)
     }
 
@@ -140,6 +140,12 @@ struct SubmissionController: Sendable {
         }
         let reply = try await driver.ask(
             .submit(spec, id: id, ack: try AckLevel(requested: ack)), audit: context.audit)
+        var notices = notices
+        if spec.timeLimit == nil, case .submitted(let task, _) = reply,
+            let given = try await driver.read({ $0.spec(of: task)?.timeLimit })
+        {
+            notices.append("the task may run for \(given.shortText); see 'client limits'")
+        }
         return try await Receipt.response(
             to: reply, ack: ack, notices: notices, context.caller, driver)
     }

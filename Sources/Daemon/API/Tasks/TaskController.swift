@@ -165,10 +165,15 @@ struct TaskController: Sendable {
         // With `stale`, the reply is cached for all callers, so ignore who asks.
         let caller = context.query.has("stale") ? nil : context.caller
         let encode = { @Sendable in
-            try await scanner.run(on: { ($0, NodeDriver.now) }) { node, now in
+            // Have the nodes say who holds their GPUs.
+            if try await driver.read({ $0.waitsForGPUs(subject.waiter(in: $0)) }) {
+                _ = try await driver.gpus()
+            }
+            return try await scanner.run(on: { ($0, NodeDriver.now) }) { node, now in
                 let task = subject.waiter(in: node)
                 let waiting = WaitView(of: task, in: node, at: now, for: caller)?
                     .addingLatestStart(of: subject, in: node, at: now)
+                    .addingGPUHolders(for: task, in: node)
                 let views = node.why(task, at: now).map {
                     WhyView(node: $0.name, reason: $0.reason, ahead: $0.ahead, waiting: waiting)
                 }
@@ -237,7 +242,7 @@ struct TaskController: Sendable {
         guard submitter?.utf8.count ?? 0 <= TaskSpec.submitterSizeBytesMax else {
             throw InvalidInput("submitter: longer than \(TaskSpec.submitterSizeBytesMax) bytes")
         }
-        if let submitter, caller.isRestricted, !caller.owns(submitter) {
+        if let submitter, caller.isRestricted, !caller.isNodeAdmin, !caller.owns(submitter) {
             throw AccessDenied.forbidden(
                 "\(caller.name) has the role user, which cannot cancel the tasks of \(submitter); "
                     + "ask that user or an administrator")

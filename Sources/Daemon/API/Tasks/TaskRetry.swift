@@ -129,9 +129,12 @@ struct TaskRetry: Sendable {
         notices.append("a checkpoint's files replace those sent; to start over, add --fresh")
     }
 
-    /// Drops `--with-client`, so that another submitter's program cannot use the API as the user
-    /// who requests the retry.
-    mutating func dropSocket() {
+    /// Prepares the retry for a submitter other than the task's.
+    ///
+    /// It records whose account the task uses. It drops `--with-client`, so that the program cannot
+    /// use the API as the user who requests the retry.
+    mutating func changeHands() {
+        spec.accountName = spec.namedUser?.name
         guard spec.options.hasClient else { return }
         spec.options.hasClient = false
         notices.append(
@@ -245,6 +248,7 @@ struct TaskRetry: Sendable {
         if !spec.data.isEmpty || hasOwnFiles { stored.sketches = spec.sketches }
         (stored.firstSince, stored.parallelCeiling) = (spec.firstSince, spec.parallelCeiling)
         stored.hasTrustedSubmitter = spec.hasTrustedSubmitter
+        stored.accountName = spec.accountName
         return stored == spec
     }
 }

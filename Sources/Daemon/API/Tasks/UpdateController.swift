@@ -22,7 +22,7 @@ struct UpdateController: Sendable {
         let request: UpdateRequest = try await context.decode()
         let (id, caller) = (try await task(of: context), context.caller)
         var checked = try request.update(by: caller.name)
-        checked.takesKeptRoom = caller.role == .admin
+        checked.takesKeptRoom = caller.runsQueue
         let update = checked
         let (former, hasPeers) = try await driver.read {
             ($0.spec(of: id)?.priority ?? 0, $0.memberNames.count > 1)

@@ -40,4 +40,31 @@ extension WaitView {
         view.latestStart = node.latestStart(of: task, at: now)?.description
         return view
     }
+
+    /// Names the tasks that hold the GPUs for which a task waits, those that idle first.
+    func addingGPUHolders(for task: TaskID, in node: Node) -> WaitView {
+        guard node.waitsForGPUs(task) else { return self }
+        let names = Dictionary(node.memberNames) { $1 }
+        var seen: Set<String> = []
+        let holders = node.gpuViews.flatMap { id, gpus in gpus.map { (names[id] ?? "\(id)", $0) } }
+            .sorted { ($1.1.idleSeconds ?? 0, $0.0) < ($0.1.idleSeconds ?? 0, $1.0) }
+            .compactMap { name, gpu -> String? in
+                guard let id = gpu.task, seen.insert(id).inserted else { return nil }
+                let facts = ["task \(TaskID(id)?.shortText ?? id) on \(name)", gpu.idleText]
+                return
+                    "\(gpu.submitter ?? "-") (\(facts.compactMap { $0 }.joined(separator: ", ")))"
+            }
+        guard !holders.isEmpty else { return self }
+        var view = self
+        view.reason += "; GPUs are held by \(NameList(holders, shownMax: 3))"
+        return view
+    }
+}
+
+extension Node {
+    /// Whether a task that needs GPUs waits for room.
+    func waitsForGPUs(_ task: TaskID) -> Bool {
+        guard spec(of: task)?.resources.counts[ResourceCounts.gpu] ?? 0 > 0 else { return false }
+        return [.noRoom, .keptRoom, .ranks].contains(waits(at: NodeDriver.now).wait(of: task)?.kind)
+    }
 }

@@ -111,6 +111,13 @@ package struct GPUCensus: Sendable {
         ].compactMap { $0 }
     }
 
+    /// How many GPUs the machine has, excluded ones too; `nil` while its driver does not say.
+    package func count(offering inventory: DeviceInventory) -> Int? {
+        guard known.isEmpty else { return known.count }
+        guard !isWaiting, failure == nil || !GPUDriver.hasCard else { return nil }
+        return inventory.offered.count { $0.spec.resource == ResourceCounts.gpu }
+    }
+
     /// The node label for the offered GPUs' model, if all are the same model.
     package func label(for inventory: DeviceInventory) -> String? {
         let models = Set(

@@ -5,6 +5,7 @@ import Model
 @testable import Execution
 @testable import Messaging
 @testable import Notifications
+@testable import Reports
 @testable import Scheduling
 @testable import Table
 
@@ -51,6 +52,11 @@ enum ClusterDecoders {
         ByteDecoder(TaskUpdates.Register.self),
         ByteDecoder(TimeLimitAnswer.self),
         ByteDecoder(UseMessage.self),
+        ByteDecoder(DayUsage.self, .settled),
+        ByteDecoder(NodeUsage.self, .settled),
+        ByteDecoder(OpenRun.self),
+        ByteDecoder(UsageMessage.self, .settled),
+        ByteDecoder(UsageRow.self, .settled),
         ByteDecoder("Content.ImageMessage", .canonical) { bytes in
             try ImageMessage(decoding: bytes).encoded
         },

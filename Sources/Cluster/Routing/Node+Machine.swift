@@ -1,0 +1,81 @@
+import Gossip
+import Model
+
+/// Routes changes of the machine: its devices, its faults and its problems.
+extension Node {
+    /// Runs the checks from which the core finds faults itself.
+    mutating func checkMachine() {
+        perform(dispatcher.scheduler.users.keepHouse(at: now))
+        perform(clock.compare(with: clockPanel, at: now))
+        dispatcher.scheduler.failures.keepHouse(replica.table, at: now)
+        updateFaults()
+    }
+
+    mutating func userChecked(_ user: NamedUser, _ mismatch: UserMismatch?) {
+        let tasks = dispatcher.scheduler.users.checked(user, mismatch, at: now)
+        updateFaults()
+        for task in tasks where isRunning { reconsider(task) }
+    }
+
+    mutating func changeGPUCount(_ change: (inout GPUCount) -> [DurableWrite]) {
+        let rows = change(&gpuCount)
+        if !rows.isEmpty { emit(.persist(rows, tickets.issue(for: nil))) }
+        updateFaults()
+    }
+
+    /// Advertises the driver's faults and those that the core has found, if they have changed.
+    mutating func updateFaults(ofDriver reported: [MachineFault]? = nil) {
+        let former = configuration.faults
+        let found =
+            dispatcher.scheduler.users.faults + gpuCount.faults + clock.faults(at: now)
+            + dispatcher.scheduler.failures.faults
+        configuration.faults = (reported ?? former.filter { !$0.kind.isFoundByCore }) + found
+        guard reported != nil || configuration.faults != former else { return }
+        for fault in found where !former.contains(fault) {
+            perform(.notice(.warning, "this node \(fault.predicate); see 'client health'"))
+        }
+        reconfigure()
+        reviewCandidates()
+    }
+
+    /// Updates the node's capacity and devices; running containers keep their devices.
+    mutating func devicesChanged(_ offer: DeviceOffer) {
+        configuration.capacity.counts = offer.counts
+        configuration.devices = offer.devices
+        configuration.labels = offer.labels ?? configuration.labels
+        reconfigure()
+        for id in executor.supervisor.devicesChanged(offer) {
+            execute(.container(id, .declined("the node's devices have changed")))
+        }
+        reviewCandidates()
+    }
+
+    private mutating func reconfigure() {
+        dispatcher.scheduler.reconfigure(configuration)
+        let announcement = lifecycle.drain.advertise(configuration.metadata, in: membership)
+        // A node that has left must not sign new metadata.
+        if membership.member(id)?.state != .left { perform(announcement) }
+    }
+
+    private mutating func reviewCandidates() {
+        guard isRunning else { return }
+        reconsiderOpenTasks()
+        dispatcher.scheduler.wake()
+    }
+
+    mutating func announceTroubles() {
+        // A node that has sent its leave message must not sign new metadata.
+        guard lifecycle.phase == .active || lifecycle.isHandingOver, !membership.isProving,
+            let own = membership.member(id), own.state == .alive
+        else { return }
+        troubleWatch.update(
+            isDiskFull: dispatcher.scheduler.stealer.pressure?.isDiskFull == true, membership, lock,
+            executor.lease, lifecycle, at: now)
+        let missing =
+            dispatcher.scheduler.systemFiles.missingForQueued
+            + dispatcher.scheduler.volumes.announcements(in: table)
+        let actions = troubleWatch.announce(
+            troubles(at: now), missingFiles: missing, in: own.metadata, at: now)
+        perform(actions)
+    }
+}

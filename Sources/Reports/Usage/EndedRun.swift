@@ -1,0 +1,56 @@
+import Model
+import Table
+
+/// What a task reserves, which is all that its usage depends on besides time.
+struct Reservation: Hashable, Sendable {
+    var resources: Resources
+    var unnamedLimits: UnnamedLimits
+}
+
+extension Reservation {
+    init(_ spec: TaskSpec) {
+        self.init(resources: spec.resources, unnamedLimits: spec.unnamedLimits)
+    }
+}
+
+/// An attempt that has run, as the daily totals count it.
+struct EndedRun {
+    let reservation: Reservation
+    let start, end: WallTime
+    var usage: ResourceUsage?
+    /// The tasks or array members that ended with this attempt, by state.
+    var counts: [TaskState: Int] = [:]
+}
+
+extension EndedRun {
+    /// The run of an attempt at `memberCount` array members or one task; `nil` if it never started.
+    ///
+    /// `latestEnd` stands in for an end that was not recorded.
+    init?(_ attempt: UsedAttempt, of spec: TaskSpec, memberCount: Int, latestEnd: WallTime? = nil) {
+        guard let start = attempt.started, let end = attempt.ended ?? latestEnd else { return nil }
+        self.init(reservation: Reservation(spec), start: start, end: max(end, start))
+        usage = attempt.usage
+        guard let outcome = attempt.outcome, attempt.ended != nil, spec.kind.standsForItself else {
+            return
+        }
+        let ending: AttemptEnd? =
+            switch outcome.kind {
+            case .complete: .success
+            case .failed: .failure
+            case .lost: .loss
+            case .canceled: nil
+            }
+        guard ending.map({ spec.runsAgain(after: $0, attempt.count) }) != true else { return }
+        counts = outcome.memberCounts(of: memberCount)
+    }
+}
+
+extension TaskOutcome {
+    /// Counts an ended chunk's array members by state, as `ArrayProgress` does.
+    func memberCounts(of count: Int) -> [TaskState: Int] {
+        guard kind == .failed else { return [kind.phase.state: count] }
+        let bitmap = reason.outputs.failedMembers
+        let failed = bitmap.map { (0..<count).count(where: $0.contains) } ?? 0
+        return failed == 0 ? [.failed: count] : [.failed: failed, .complete: count - failed]
+    }
+}
