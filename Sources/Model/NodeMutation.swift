@@ -190,7 +190,7 @@ package enum NodeMutation: String, MutationSwitch {
     case collectsBeforeMessage
     /// A node runs a task although the submitter's UID belongs to someone else there.
     case ignoresUserMismatch
-    /// A node adds an attempt to its daily totals whenever it reports the attempt's end.
+    /// A node leaves a counted attempt open on its disk, and so counts it again after a restart.
     case countsAttemptsAgain
     /// A node accepts a task without the time limit that its submitter's limits give it.
     case ignoresTimeoutLimit

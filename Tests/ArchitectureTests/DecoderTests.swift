@@ -82,6 +82,8 @@ import Testing
         "Client/UnknownOption": "",
         "ControlAPI/HostMessages": "",
         "FileTrees/DownloadLedger": "",
+        // This reads one number from the node's own disk.
+        "Execution/GPUCount": "",
         "Runner/UnpackedTrees": "",
         "Runner/GrowingFiles": "",
         "Runner/WorkerRecord": "",

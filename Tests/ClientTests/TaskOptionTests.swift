@@ -87,7 +87,7 @@ import Testing
         let (plainSpec, plainView) = (TaskSpec(command: []), SpecView(command: []))
         let setByNodes = [
             "account", "dataHolders", "retried", "scheduleRole", "sketches", "submitter",
-            "submittingTask", "parallelCeiling",
+            "submittingTask", "parallelCeiling", "accountName", "memoryCapBytes",
             "hasTrustedSubmitter", "unknownFields",
         ]
         // The API omits software digests, so these samples can't set `software`;

@@ -103,7 +103,8 @@ import Testing
         (node.outbound, node.limits, node.gpus) = (true, true, [])
         var gpu = GPUReading(Device(resource: "gpu", name: "a/gpu=0"), model: "m")
         (gpu.memoryBytes, gpu.usedBytes, gpu.percent, gpu.outsiders) = (1, 1, 1, "o")
-        #expect(try keys(GPUView(gpu, task: "t")) == schema("GPU"))
+        gpu.idleSeconds = 60
+        #expect(try keys(GPUView(gpu, task: "t", submitter: "s")) == schema("GPU"))
         #expect(try keys(node) == schema("Node"))
         #expect(try keys(node.store) == schema("Store"))
         #expect(try keys(EvictRequest(cascade: true)) == schema("Evict"))
@@ -213,7 +214,11 @@ import Testing
         var health = HealthView(
             healthy: true, canStartWork: true, summary: "s", tolerance: "t", node: "n")
         health.unconfirmed = 0
-        let amounts = LimitAmounts([.gpus: 1, .cpus: 1, .memory: 1, .tasks: 1])
+        let amounts = LimitAmounts(
+            Dictionary(uniqueKeysWithValues: LimitKind.allCases.map { ($0, 1) }))
+        var usage = UsageReport(since: "t", until: "t", oldestTask: "t", submitters: [])
+        (usage.totalsSince, usage.apportioned) = ("t", true)
+        (usage.silentNodes, usage.departedNodes) = ([], [])
         var change = LimitRequest(submitter: "s")
         (change.isDefault, change.limits, change.unlimited, change.unset) = (false, amounts, [], [])
         var limits = LimitsView(defaults: amounts, submitters: [])
@@ -246,7 +251,7 @@ import Testing
             "DependencyStatus": DependencyStatusView(
                 task: "t", condition: "any", upload: "", state: "s", met: true, name: "n",
                 command: "c"),
-            "UsageReport": UsageReport(since: "t", until: "t", oldestTask: "t", submitters: []),
+            "UsageReport": usage,
             "SubmitterUsage": SubmitterUsage(submitter: "s"),
             "Retry": retry, "Row": row,
             "Fetched": FetchedRequest(trees: [], chunks: []),

@@ -345,7 +345,8 @@ import TreeFixtures
     @Test func `a node admin runs the queue, and sees nobody's variables`() async throws {
         try await TestAPI.run(isSecure: true) { api in
             let team = try Team(api)
-            let fields = #""name":"job","environment":["KEY=secret"]"#
+            // Only the names of variables are ever shown.
+            let fields = #""name":"job","environment":["secret=1"]"#
             let id = try await team.submit("alice", fields).value(SubmitReply.self).task.id
             let schedule = #"{"cron":"@yearly","spec":{"command":["true"],\#(fields)}}"#
             #expect(try await team.ask("alice", "POST /v1/schedules", schedule).status == 201)

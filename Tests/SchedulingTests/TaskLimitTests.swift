@@ -13,6 +13,7 @@ import Testing
     private static func task(hours: Int? = nil, by name: String = "alice") -> TaskSpec {
         var spec = FileCluster.plain()
         (spec.submitter, spec.timeout) = (name, hours.map { .seconds($0 * 3_600) })
+        spec.resources = Resources(cpuMillis: 100, memoryBytes: 64 << 20)
         return spec
     }
 

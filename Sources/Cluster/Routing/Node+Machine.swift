@@ -1,4 +1,5 @@
 import Gossip
+import Messaging
 import Model
 
 /// Routes changes of the machine: its devices, its faults and its problems.
@@ -21,6 +22,15 @@ extension Node {
         let rows = change(&gpuCount)
         if !rows.isEmpty { emit(.persist(rows, tickets.issue(for: nil))) }
         updateFaults()
+    }
+
+    mutating func acceptGPUs(of node: NodeID, for request: RequestID) {
+        if node == id {
+            changeGPUCount { $0.accept() }
+        } else {
+            send(PeerMessage.acceptGPUs.encoded, to: node, via: .stream)
+        }
+        emit(.reply(request, .accepted))
     }
 
     /// Advertises the driver's faults and those that the core has found, if they have changed.

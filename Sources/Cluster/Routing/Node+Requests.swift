@@ -56,13 +56,7 @@ extension Node {
         case .changeLimits(let change):
             perform(try dispatcher.changeLimits(change, for: id, admission))
         case .usageTotals(let period): try surveyUsage(in: period, for: id)
-        case .acceptGPUs(let node):
-            if node == self.id {
-                changeGPUCount { $0.accept() }
-            } else {
-                send(PeerMessage.acceptGPUs.encoded, to: node, via: .stream)
-            }
-            emit(.reply(id, .accepted))
+        case .acceptGPUs(let node): acceptGPUs(of: node, for: id)
         case .nameImage(let name, let digest, let size, let author):
             images(.name(id, name, digest, sizeBytes: size, wall: wallTime, by: author))
         case .copyImage(let name): images(.copy(id, name))

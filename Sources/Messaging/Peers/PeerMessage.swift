@@ -265,12 +265,9 @@ package enum PeerMessage {
         case .signalAnswer:
             let id = MeasureID(try reader.varint())
             self = .signalAnswer(id, try reader.bool())
-        case .forgotten:
-            let node = try NodeID(from: &reader)
-            self = .forgotten(node, try FencingToken(from: &reader))
-        case .gone:
-            let node = try NodeID(from: &reader)
-            self = .gone(node, try FencingToken(from: &reader))
+        case .forgotten, .gone:
+            let (node, token) = (try NodeID(from: &reader), try FencingToken(from: &reader))
+            self = kind == .gone ? .gone(node, token) : .forgotten(node, token)
         }
         try reader.end()
     }

@@ -64,10 +64,8 @@ package struct UsageLedger: Sendable {
     /// Opens an attempt, or adds it to the totals if its row says that it has ended.
     package mutating func count(_ id: ContainerID, _ spec: TaskSpec, _ row: AttemptRow) {
         guard row.phase.isTerminal else { return begin(id, spec, at: row.started) }
-        guard open.removeValue(forKey: id) != nil || mutation.isOn(.countsAttemptsAgain) else {
-            return
-        }
-        dirty.insert(.open(id))
+        guard open.removeValue(forKey: id) != nil else { return }
+        if !mutation.isOn(.countsAttemptsAgain) { dirty.insert(.open(id)) }
         let members = spec.chunk?.indices.count ?? 1
         guard let run = EndedRun(UsedAttempt(row), of: spec, memberCount: members) else { return }
         add(run, of: spec.submitter ?? "")

@@ -71,9 +71,12 @@ struct ClaimDelays {
             stealer.postpone(task, until: now + delay)
             if delay > .zero { stealer.markHeld(task) }
         }
+        // An attempt that has saved a checkpoint has worked here, and its successor needs the files.
         let hasFailedHere =
             !onlyCloses
-            && record.latestAttempt.map { $0.node == node && $0.phase == .failed } == true
+            && record.latestAttempt.map {
+                $0.node == node && $0.phase == .failed && $0.outputs.checkpoint == nil
+            } == true
         let yields =
             hasFailedHere && record.kind.startsAlone
             && Eligibility.anyPeerMayRun(record.spec, membership)

@@ -42,6 +42,7 @@ runs_as_nobody_else() {
     await "she is told" says 0 'UID 2001 belongs to bob' as alice why "$task"
     await_problem 'gpu2 runs no task as alice'
     is_in_state queued "$task"
+    await "both have logged out" on gpu2 sh -c '! pgrep -u alice,bob'
     on gpu2 sh -ec 'usermod --uid 2009 bob; usermod --uid 2001 alice; usermod --uid 2002 bob'
     as alice wait "$task"
     prints alice on gpu2 stat -c %U /srv/data/hers
@@ -67,7 +68,7 @@ runs_the_queue() {
 # Kills the clients of three terminals, beside two older ones that must stay.
 loses_clients() {
     laptop env XDG_CONFIG_HOME=/home/me/bob python3 - <<'END'
-import os, pty, signal, subprocess
+import json, os, pty, signal, subprocess
 
 def start(*words):
     process, terminal = pty.fork()
@@ -80,7 +81,8 @@ def start(*words):
     return process, terminal
 
 def running():
-    return subprocess.check_output(["client", "list", "--mine", "--state", "running", "-q"]).split()
+    text = subprocess.check_output(["client", "list", "--mine", "--state", "running", "-o", "json"])
+    return [task["id"] for task in json.loads(text)]
 
 kept = [start("client", "run", "-it", "bash"), start("client", "slurm", "salloc", "sh")]
 expected = running()
@@ -126,7 +128,7 @@ admits_after_reinstall() {
 
 sees_off_a_leaver() {
     local task
-    as bob schedule add --name nightly @daily true
+    as bob schedule add nightly --cron @daily true
     task=$(as bob run -d sleep 600)
     laptop sh -c 'mkdir -p scans; echo 1 >scans/a'
     as bob data put scans scans
