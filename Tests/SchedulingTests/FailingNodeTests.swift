@@ -60,6 +60,15 @@ import Testing
         #expect(try loop.cluster.health(at: 1).isHealthy)
     }
 
+    @Test func `a program that has worked elsewhere waits while that node is full`() throws {
+        let loop = try Loop()
+        loop.submit(12)
+        try #require(streak.contains(loop.end(on: [0], seconds: 15)))
+        loop.submit(1, ["serve"], by: "ben") { ($0.priority, $0.constraints) = (1, ["node=1"]) }
+        #expect(loop.end(on: [1], code: 0, seconds: 1) == 1)
+        #expect(loop.end(on: [0], seconds: 25) == 0)
+    }
+
     @Test func `one person's failures take no node from others, or from their other scripts`()
         throws
     {

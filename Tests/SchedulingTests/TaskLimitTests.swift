@@ -83,6 +83,7 @@ import Testing
         (specs[0].unnamedLimits, specs[1].unnamedLimits) = (.all, .all)
         let caps = try specs.enumerated().map { number, spec in
             let id = try cluster.launch(spec, as: FileCluster.task(UInt64(number + 1))).id
+            try cluster.finish(id.task)
             return cluster.createdSpec(of: id.task)?.memoryCapBytes
         }
         #expect(caps == [500 << 20, nil, nil])

@@ -51,7 +51,10 @@ struct ClusterUseCommand: AsyncParsableCommand {
                 if session.failure == nil, seen ?? node.id == node.id {
                     found[node.id] = session.host
                 }
-                let cause = session.failure ?? "the host of that name has another node"
+                let cause =
+                    session.facts == nil
+                    ? "'ssh \(session.host.node)' does not log you in"
+                    : session.failure ?? "the host of that name has another node"
                 if causes[node.id] == nil || session.facts != nil { causes[node.id] = cause }
                 // Another address of the same host would give the same answer.
                 let isSettled = session.facts != nil && session.report == nil
@@ -59,7 +62,9 @@ struct ClusterUseCommand: AsyncParsableCommand {
             }
         }
         for node in nodes where found[node.id] == nil {
-            Output.notice("left out \(node.name): \(causes[node.id] ?? "it has no host name")")
+            Output.notice(
+                "left out \(node.name), where your tasks can still run: "
+                    + (causes[node.id] ?? "it has no host name"))
         }
         return nodes.compactMap { found[$0.id] }
     }

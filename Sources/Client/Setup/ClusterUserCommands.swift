@@ -51,14 +51,15 @@ struct ClusterAddUserCommand: ParsableCommand {
             Output.notice(
                 "warning: \(name) has the UID \(places.joined(separator: ", and ")); a task with a "
                     + "volume does not run where its UID is someone else's, so make them equal "
-                    + "with 'sudo usermod --uid'")
+                    + "with 'sudo usermod --uid' and 'sudo groupmod --gid', through a spare number if two are swapped"
+            )
         }
         guard let first = admitted.first else {
             throw ClientFailure(
                 doors.isEmpty && !hosts.haveFailed
                     ? "only a node that runs as root admits users; instead, give \(name) a token from "
                         + "'daemon api-token --role user --name \(name)', for 'client login'"
-                    : "no host has admitted \(name)")
+                    : "no host has admitted \(name); check the spelling, or create the account")
         }
         let door = first.host.withoutUser
         Output.error("now \(name) runs, on their own machine: client cluster use \(name)@\(door)")

@@ -57,6 +57,7 @@ struct AccessDenied: Error {
             "\(owned.description) "
                 + (owned.owner.map { "belongs to \($0)" } ?? "has no recorded owner")
                 + ", and \(caller.name) has the role user, which is limited to its own; ask "
-                + (owned.owner == nil ? "an administrator" : "the owner or an administrator"))
+                + (owned.owner == nil ? "an administrator" : "the owner or an administrator")
+                + (caller.isNodeAdmin ? ", or run the command with sudo on a host" : ""))
     }
 }

@@ -48,8 +48,15 @@ enum UserDatabase {
     }
 
     /// Who else has a user's UID on this machine, if anyone.
-    static func mismatch(of user: NamedUser) async throws -> UserMismatch? {
-        try await NIOThreadPool.singleton.runIfActive { user.mismatchHere }
+    ///
+    /// The user's own account counts only while it is in `group`, so `remove-user` ends the finding.
+    static func mismatch(of user: NamedUser, admitting group: UInt32?) async throws -> UserMismatch?
+    {
+        guard var mismatch = try await NIOThreadPool.singleton.runIfActive({ user.mismatchHere })
+        else { return nil }
+        let groups = try await account(named: user.name).map { [$0.group] + $0.otherGroups }
+        mismatch.hasAccount = group.map { groups?.contains($0) == true } ?? false
+        return mismatch
     }
 
     /// Looks up the ID of a group, which may block; `nil` if there is none of that name.

@@ -18,6 +18,8 @@ final class NodeDriver: @unchecked Sendable {
     let transport: Transport
     private let runner: ContainerRunner?
     private let hostRoot: HostRootView
+    /// The group whose members may use the node.
+    private let userGroup: UInt32?
     private let copies: LogCopyStore
     /// This node's images.
     let images: ImageService
@@ -61,8 +63,10 @@ final class NodeDriver: @unchecked Sendable {
 
     init(
         loop: any EventLoop, transport: Transport, runner: ContainerRunner?, images: ImageStore,
-        dataDirectory: String, postRules: PostRules = PostRules(), logger: Logger
+        dataDirectory: String, postRules: PostRules = PostRules(), userGroup: UInt32? = nil,
+        logger: Logger
     ) {
+        self.userGroup = userGroup
         poster = MessagePoster(rules: postRules)
         self.images = ImageService(store: images)
         blobs = BlobService(
@@ -302,7 +306,11 @@ final class NodeDriver: @unchecked Sendable {
         case .checkSystemFiles(let paths):
             Task { [self] in report(.systemFilesChecked(missing: await hostRoot.missing(paths))) }
         case .checkUser(let user):
-            Task { [self] in report(.userChecked(user, try await UserDatabase.mismatch(of: user))) }
+            Task { [self] in
+                report(
+                    .userChecked(
+                        user, try await UserDatabase.mismatch(of: user, admitting: userGroup)))
+            }
         case .post(let id, let destination, let text):
             let ips = members.map(\.address.ip) + NetworkInterface.all.map(\.ip)
             Task { [self] in

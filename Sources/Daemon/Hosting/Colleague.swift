@@ -43,7 +43,7 @@ struct Colleague {
             throw StartFailure("\(group) is the primary group of \(name); change that with usermod")
         }
         guard Self.hasLogin(of: account.user, in: group) else { return }
-        reply.notes.append(
+        throw StartFailure(
             "\(name) is still logged in, and keeps access until logout; to end that, run there: "
                 + "sudo pkill -u \(name)")
     }
@@ -58,12 +58,14 @@ struct Colleague {
         note("canceled the tasks", try await api.cancelTasks(of: name).map(Self.short), in: &reply)
         let sets = try await (api.read(APIPaths.data) as [DataView])
             .filter { $0.owner == name && $0.isCurrent }
-        note("kept the data sets ('client data rm' removes one)", sets.map(\.name), in: &reply)
+        note(
+            "kept the data sets (on a host: sudo client data rm NAME)", sets.map(\.name), in: &reply
+        )
         let query = name.addingPercentEncoding(withAllowedCharacters: .alphanumerics) ?? name
         let results: [TaskView] = try await api.read(
             "\(APIPaths.tasks)?unfetched=true&submitter=\(query)")
         note(
-            "kept the results that nobody has fetched ('client cp' or 'client discard', as an admin)",
+            "kept the results that nobody has fetched (on a host: sudo client cp ID: DIR, or discard)",
             results.map { Self.short($0.id) }, in: &reply)
     }
 
@@ -76,7 +78,7 @@ struct Colleague {
 
     private func isIn(_ group: String) -> Bool { UserGroup.has(name, in: group) }
 
-    /// Whether a process of the user, outside any container, still has the group.
+    /// Whether a process of the user still has the group, apart from containers and systemd's own.
     private static func hasLogin(of user: UInt32, in group: String) -> Bool {
         guard let id = UserDatabase.group(named: group) ?? UInt32(group) else { return false }
         return Files.names(in: "/proc").filter { $0.allSatisfy(\.isNumber) }.contains { process in
@@ -87,6 +89,7 @@ struct Colleague {
             }
             return numbers("Uid:").first == user && numbers("Groups:").contains(id)
                 && numbers("NSpid:").count < 2
+                && !["Name:\tsystemd", "Name:\t(sd-pam)"].contains(lines.first)
         }
     }
 }

@@ -91,7 +91,7 @@ enum Daemon {
             loop: loop, transport: transport, runner: runner, images: images,
             dataDirectory: settings.dataDirectory,
             postRules: PostRules(prefixes: settings.notifyPrefixes, apiPort: settings.api?.port),
-            logger: logger)
+            userGroup: settings.userSocket?.group, logger: logger)
         let (store, image, damage) = try DurableStore.recover(path: path) {
             driver.persisted($0)
         }

@@ -78,8 +78,8 @@ extension MachineFault {
             "install the package nvidia-modprobe on \(node) if it lacks that, and run there: "
                 + "sudo modprobe nvidia-uvm && sudo nvidia-modprobe -u -c0"
         case .userMismatch:
-            "give each person the same UID on all hosts (usermod --uid); for someone who has left, "
-                + "run: client cluster remove-user \(Ineligibility.quoted(UserMismatch(self)?.user.name ?? "NAME"))"
+            "have an admin make each person's UID and GID the same on all hosts (usermod, groupmod), "
+                + "or remove a leaver with 'client cluster remove-user'"
         case .clockOff:
             "synchronize the clock of \(node), for example with: sudo timedatectl set-ntp true"
         case .gpuGone:

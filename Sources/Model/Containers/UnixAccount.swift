@@ -57,7 +57,7 @@ package struct UserMismatch: Hashable, Sendable {
     package let user: NamedUser
     /// The name that the UID has on the node.
     package let holder: String
-    /// Whether the node has the user's account, under another UID.
+    /// Whether the node admits the user's account, under another UID.
     package var hasAccount = false
 
     package init(_ user: NamedUser, holder: String) { (self.user, self.holder) = (user, holder) }

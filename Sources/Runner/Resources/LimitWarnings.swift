@@ -28,6 +28,11 @@ final class LimitWarnings: Sendable {
 
     /// The warning for a task's log, if it is due one; `missing` lists the unenforced limits.
     func text(for spec: TaskSpec, isJob: Bool, missing: [String]) -> String? {
+        if let cap = spec.memoryCapBytes, missing.contains("memory") {
+            return isFirstOfArray(spec)
+                ? "\(node) cannot enforce your limit of memory, \(LimitKind.memory.number(cap)), "
+                    + "so the task may use more" : nil
+        }
         guard !isJob else {
             let isTold = spec.environment.contains { $0.hasPrefix("\(Self.jobVariable)=") }
             return missing.contains("memory") && !isTold ? jobText(spec) : nil

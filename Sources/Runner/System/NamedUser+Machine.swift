@@ -9,9 +9,6 @@ extension NamedUser {
     package var mismatchHere: UserMismatch? {
         guard let holder = NameService.user(id)?.name, holder != name else { return nil }
         let own = NameService.entry(passwd(), { getpwnam_r(name, $0, $1, $2, $3) }) { $0.pw_uid }
-        guard own != id else { return nil }
-        var mismatch = UserMismatch(self, holder: holder)
-        mismatch.hasAccount = own != nil
-        return mismatch
+        return own == id ? nil : UserMismatch(self, holder: holder)
     }
 }

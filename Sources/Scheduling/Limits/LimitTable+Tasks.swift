@@ -22,7 +22,9 @@ extension LimitTable {
         if let known {
             if spec.timeLimit == nil, let given = known.timeLimit { spec.timeLimit = given }
         } else if let wanted = spec.timeLimit {
-            try check(wanted, of: spec, advice: "ask for less with --timeout")
+            try check(
+                wanted, of: spec,
+                advice: "ask for less with \(spec.isSupervisedJob ? "--time" : "--timeout")")
         } else if spec.schedule == nil, let usual = usualTime(of: spec) {
             spec.timeLimit = usual
         }

@@ -162,7 +162,9 @@ package struct QuickFailures: Sendable {
             working.formUnion(
                 attempt.places.filter { isProof || history.streaks[$0]?.count ?? 0 == 0 })
         }
-        guard !working.isEmpty || mutation.isOn(.backsOffAlone) else { return nil }
+        // A program that has worked elsewhere waits for those nodes, even while they are full.
+        let isKnownToWork = isSingle && history.culprits.contains(.node(node))
+        guard !working.isEmpty || isKnownToWork || mutation.isOn(.backsOffAlone) else { return nil }
         let hasWorkingGPU = working.contains { if case .ownGPU = $0 { true } else { false } }
         // A task that was submitted after the failures waits no longer than the first backoff.
         let isExcused =

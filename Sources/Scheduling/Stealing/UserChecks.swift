@@ -48,7 +48,7 @@ package struct UserChecks: Sendable {
 
     /// Looks users up again, and forgets those without tasks; call it every few seconds.
     ///
-    /// A mismatch stays while the node has both accounts, since the user's next task will meet it.
+    /// A mismatch stays while the node admits the user, since the user's next task will meet it.
     package mutating func keepHouse(at now: Instant) -> [Action] {
         var actions: [Action] = []
         for (user, entry) in entries.sorted(by: { $0.key < $1.key }) {

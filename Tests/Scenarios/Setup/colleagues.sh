@@ -62,6 +62,7 @@ runs_the_queue() {
     client limits set bob --memory 200M
     says 137 "capped at its submitter's limit, 200M" as bob run --constraint @node=gpu1 python3 -c 'b"x" * (700 << 20)'
     as alice run --constraint @node=gpu1 python3 -c 'b"x" * (300 << 20)'
+    says 0 'gpu3 cannot enforce your limit of memory' as bob run --constraint @node=gpu3 true
     client limits unset bob
 }
 
@@ -134,9 +135,12 @@ sees_off_a_leaver() {
     as bob data put scans scans
     on gpu1 /opt/magpie/current/daemon api-token --role user --name bob >/dev/null
     says 1 'no host knows' cluster remove-user bbo
-    says 0 '^bob has no access, tasks or schedules now' cluster remove-user bob
+    laptop ssh -n bob@gpu2 'sleep 600 >/dev/null 2>&1 &'
+    says 1 '^FAILED ops@gpu2: bob is still logged in' cluster remove-user bob
     said_times 4 'schedules: nightly$|canceled the tasks|data sets.*: scans$|revoked the API tokens'
-    says 1 . client schedule show nightly
+    paste_on gpu2
+    await "he is out" says 0 '^bob has no access, tasks or schedules now' cluster remove-user bob
+    await "the schedule is gone" prints '[]' client schedule list -o json
     await "his task has ended" says 0 '^\[\]$' client list --state running -o json
     says 125 'group magpie' as bob run true
     prints hello as alice run echo hello

@@ -75,7 +75,8 @@ names_removed_card() {
     cluster down root@gpu1
     cp "$lab"/gpu1/usr/share/gpus/cards{,.all}
     sed -i '$d' "$lab/gpu1/usr/share/gpus/cards"
-    says 1 'gpu1 has fewer GPUs than before: 4 of 5' cluster up root@gpu1
+    cluster up root@gpu1 || true
+    await_problem 'gpu1 has fewer GPUs than before: 4 of 5'
     client -N ssh://root@gpu3 nodes accept gpu1
     await "all is well" client health
     mv "$lab"/gpu1/usr/share/gpus/cards{.all,}

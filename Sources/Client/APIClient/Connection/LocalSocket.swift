@@ -44,6 +44,7 @@ enum LocalSocket {
                 + "--user-group"
         }
         return "Only members of the group \(group) may use it; ask an "
-            + "administrator to run 'sudo gpasswd -a \(NSUserName()) \(group)' there, then log in again"
+            + "administrator to run 'client cluster add-user \(NSUserName())', or 'sudo gpasswd -a "
+            + "\(NSUserName()) \(group)' there, then log in again"
     }
 }
