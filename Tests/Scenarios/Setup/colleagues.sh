@@ -15,6 +15,8 @@ add_account() {
 
 is_in_state() { prints "$1" jq -r .state <(client status -o json "$2"); }
 
+lists_nothing() { client "$@" -o json | jq --exit-status 'length == 0'; }
+
 lets_people_in() {
     on gpu1 mkdir -m 1777 /srv/data
     on gpu2 mkdir -m 1777 /srv/data
@@ -140,14 +142,14 @@ sees_off_a_leaver() {
     said_times 4 'schedules: nightly$|canceled the tasks|data sets.*: scans$|revoked the API tokens'
     paste_on gpu2
     await "he is out" says 0 '^bob has no access, tasks or schedules now' cluster remove-user bob
-    await "the schedule is gone" prints '[]' client schedule list -o json
-    await "his task has ended" says 0 '^\[\]$' client list --state running -o json
+    await "the schedule is gone" lists_nothing schedule list
+    await "his task has ended" lists_nothing list --state running
     says 125 'group magpie' as bob run true
     prints hello as alice run echo hello
 }
 
 reports_removed_tasks() {
-    await "the tasks are removed" says 0 '^\[\]$' client list --all --submitter alice -o json
+    await "the tasks are removed" lists_nothing list --all --submitter alice
     client usage --since 30d -o json | jq --exit-status '.submitters[] | select(.submitter == "alice") | .tasks.complete >= 2'
     says 0 'gpu2 left the cluster with the daily totals' client usage --since 30d
 }
