@@ -11,7 +11,7 @@ from magpie._options import flags
 
 
 def node_view(gpus=0, **keys):
-    resources = {"gpu": {"total": gpus}} if gpus else {}
+    resources = {"gpu": {"total": gpus, "memory": 80 << 30}} if gpus else {}
     return {"state": "alive", "eligible": True, "cpus": 4, "resources": resources, **keys}
 
 
@@ -28,6 +28,10 @@ def node_view(gpus=0, **keys):
         ({"gpus": "a100"}, None, 6),
         ({"gpus": "count=3"}, None, 2),
         ({"resource": {"licence": 1, "gpu": 2}}, None, 3),
+        ({"gpu_memory": "8G"}, None, 60),
+        ({"gpu_memory": "22.5GiB"}, None, 18),
+        ({"gpu_memory": 40 << 30, "cpus": "500m"}, "500m", 8),
+        ({"gpu_memory": "100G"}, None, 0),
     ],
 )
 def test_workers_are_counted_by_their_gpus_or_else_by_cores(options, cpus, slots):

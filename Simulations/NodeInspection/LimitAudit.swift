@@ -25,10 +25,11 @@ package struct LimitAudit {
 
     /// The resources that each submitter's tasks reserve, recounted from the task table.
     package var held: [String: Resources] {
-        let specs = table.records.filter { $0.state == .claimed || $0.state == .running }.map(
-            \.spec)
+        let records = table.records.filter { $0.state == .claimed || $0.state == .running }
         return Dictionary(
-            specs.filter(\.isLimited).map { ($0.submitter ?? "", $0.total($0.resources)) },
+            records.filter(\.spec.isLimited).map {
+                ($0.spec.submitter ?? "", $0.spec.total($0.charge))
+            },
             uniquingKeysWith: +)
     }
 
@@ -61,8 +62,10 @@ extension RunningNode {
                     record.spec.isLimited, stealer.key(of: task) != .closing
                 else { continue }
                 let submitter = record.spec.submitter ?? ""
-                asked[submitter] =
-                    (asked[submitter] ?? .zero) + record.spec.total(record.spec.resources)
+                // A part's card is not chosen yet, so count the least that it can come to.
+                let demand = record.spec.resources.charged(
+                    onCard: node.configuration.gpuSizes.last ?? .max)
+                asked[submitter] = (asked[submitter] ?? .zero) + record.spec.total(demand)
             }
             return LimitAudit(
                 limits: node.dispatcher.limits.table, ledger: node.dispatcher.ledger,

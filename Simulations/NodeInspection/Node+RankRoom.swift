@@ -21,7 +21,7 @@ extension Node {
                 guard let row = other.latestAttempt, !row.isStoringOutputs,
                     !scheduler.holders.exited.contains(other.id)
                 else { continue }
-                used[row.node] = used[row.node, default: .zero] + other.spec.resources
+                used[row.node] = used[row.node, default: .zero] + other.spec.resources.withoutPart
             }
             let roomCount = membership.members.count {
                 (used[$0.id, default: .zero] + task.spec.resources).fits(

@@ -61,6 +61,12 @@ struct ScenarioOptions: ParsableArguments {
     @Flag(help: "Give most tasks files, and every node a disk that is too small for their results.")
     var smallDisks = false
 
+    @Flag(help: "Give every run GPUs, and tasks with parts of them.")
+    var gpuParts = false
+
+    @Flag(help: "Leave out tasks with parts of GPUs, which one run in six has.")
+    var wholeGpus = false
+
     func validate() throws {
         guard nodes.isWithinBounds else {
             throw ValidationError("--nodes must be between 1 and 200")
@@ -86,6 +92,8 @@ struct ScenarioOptions: ParsableArguments {
         if profile != .local { scenario.livenessLimit = .seconds(900) }
         scenario.longTaskShare = longTaskShare
         scenario.deviceChance = 0.3
+        scenario.partChance = wholeGpus ? 0 : 0.6
+        if gpuParts { (scenario.deviceChance, scenario.partChance) = (1, 1) }
         scenario.softwareChance = 0.3
         scenario.checkpointChance = 0.5
         if ranks, seed % 4 == 0 { scenario.checkpointShare = 0.6 }
@@ -124,6 +132,8 @@ struct ScenarioOptions: ParsableArguments {
         if unpaused { words.append("--unpaused") }
         if ranks { words.append("--ranks") }
         if smallDisks { words.append("--small-disks") }
+        if gpuParts { words.append("--gpu-parts") }
+        if wholeGpus { words.append("--whole-gpus") }
         return words.joined(separator: " ") + " "
     }
 

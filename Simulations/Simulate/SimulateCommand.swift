@@ -16,6 +16,6 @@ struct SimulateCommand: AsyncParsableCommand {
         subcommands: [
             RunCommand.self, SoakCommand.self, FairnessCommand.self, StudyCommand.self,
             ReplayCommand.self, ValidateCommand.self, SwimCommand.self, ScheduleCommand.self,
-            OutagesCommand.self,
+            OutagesCommand.self, GPUsCommand.self,
         ])
 }

@@ -211,9 +211,7 @@ package struct Node: Sendable {
             guard !configuration.mutation.isOn(.ignoresMeasuredUse) else { break }
             dispatcher.scheduler.measured(uses, executor.supervisor, clock.wall, at: now)
         case .devicesChanged(let offer): devicesChanged(offer)
-        case .gpusRead(let readings):
-            executor.supervisor.gpusRead(readings, at: now)
-            dispatcher.scheduler.wake()
+        case .gpusRead(let readings): gpusRead(readings)
         case .faultsChanged(let faults): updateFaults(ofDriver: faults)
         case .deadlineReached: deadlineReached()
         }

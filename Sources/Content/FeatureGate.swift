@@ -111,9 +111,11 @@ package struct FeatureGate: Sendable {
     /// Raises the feature level required to join, if older nodes would mishandle a task.
     ///
     /// A task with `--on-partition pause` may leave permanent entries in the lock. An older node
-    /// would run an updated task as it was submitted.
+    /// would run an updated task as it was submitted, and take a shared GPU for free.
     package mutating func note(_ spec: TaskSpec, isUpdated: Bool = false) -> [Action] {
-        if isUpdated || spec.isHeld || spec.firstSince != nil || spec.parallelCeiling != nil {
+        if isUpdated || spec.isHeld || spec.firstSince != nil || spec.parallelCeiling != nil
+            || spec.resources.gpuMebibytes > 0
+        {
             return raiseFloor(to: .release7)
         }
         return spec.onPartition == .pause ? raiseFloor(to: .release5) : []
@@ -165,7 +167,7 @@ package struct FeatureGate: Sendable {
 extension TaskSpec {
     /// The feature level that a node needs to understand the task.
     package var requiredFeatures: FeatureLevel {
-        guard !isHeld, firstSince == nil else { return .release7 }
+        guard !isHeld, firstSince == nil, resources.gpuMebibytes == 0 else { return .release7 }
         guard !livesAtHome, homePaths.isEmpty, data.isEmpty else { return .release6 }
         guard onPartition != .pause, grid.isEmpty, !replacesInWords else { return .release5 }
         guard checkpoint?.isSingleFolder != false, !deletesLocally else { return .release4 }

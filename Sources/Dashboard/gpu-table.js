@@ -18,6 +18,13 @@ const gauge = (value, total, words) => (value === undefined || !total
   ? h("span.muted", "–")
   : h("span.gauge", h("span.figures", h("span", words(value, total))), meter(0, value / total)));
 
+/** @param {Part} part */
+const partLine = ({ task, submitter, memory, used }) => h("div",
+  taskLink(task), submitter && ` of ${submitter}`, " ",
+  (used ?? 0) > memory
+    ? h("strong", `${bytes(used ?? 0)}, over its ${bytes(memory)}`)
+    : h("span.muted", `${used === undefined ? "–" : bytes(used)} of ${bytes(memory)}`));
+
 /**
  * The GPU panel; omitted if no node reports a GPU.
  * @param {ClusterNode[]} nodes
@@ -33,9 +40,9 @@ export function gpuPanel(nodes) {
       ? h("span.muted", `– of ${bytes(memory)}`)
       : gauge(used, memory, (part, whole) => `${bytes(part)} of ${bytes(whole)}`)), ({ used }) => used],
     ["Use", "resource", ({ percent }) => gauge(percent, 100, (value) => `${value}%`), ({ percent }) => percent],
-    ["Used by", "", ({ task, submitter, idle_seconds: idle, outside, busy }) => [
-      task ? taskLink(task) : busy ? "other programs" : h("span.muted", "free"),
-      submitter && ` of ${submitter}`,
+    ["Used by", "", ({ task, submitter, idle_seconds: idle, outside, busy, parts }) => [
+      parts ? parts.map(partLine) : task ? taskLink(task) : busy ? "other programs" : h("span.muted", "free"),
+      !parts && submitter && ` of ${submitter}`,
       idle !== undefined && h("div.muted", `idle for ${duration((idle - idle % 60) * 1000)}`),
       outside && h("div.muted", outside),
     ], ({ task, busy }) => Number(Boolean(task) || busy)],

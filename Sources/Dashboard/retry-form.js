@@ -51,6 +51,8 @@ export function retryFields(task) {
     h("div.amount",
       amountField("Cores", "cpus", ownLimit(task, "cpus"), { placeholder }),
       amountField("GPUs", "gpus", task.spec?.gpus, { placeholder, step: 1 })),
+    Boolean(task.spec?.gpus ?? task.spec?.gpu_memory) && amountField(
+      "GPU memory, in place of whole GPUs", "gpu_memory", undefined, { units: SIZE_UNITS, placeholder }),
   ];
 }
 
@@ -59,9 +61,9 @@ export function retryFields(task) {
  * @param {FormData} form
  */
 export function retryChanges(form) {
-  const memory = amountIn(form, "memory");
+  const [memory, part] = [amountIn(form, "memory"), amountIn(form, "gpu_memory")];
   return {
     memory: memory && Math.ceil(memory), timeout_seconds: amountIn(form, "timeout"),
-    cpus: amountIn(form, "cpus"), gpus: amountIn(form, "gpus"),
+    cpus: amountIn(form, "cpus"), gpus: part ? undefined : amountIn(form, "gpus"), gpu_memory: part && Math.ceil(part),
   };
 }

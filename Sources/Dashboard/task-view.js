@@ -264,7 +264,7 @@ function details(task) {
   const { spec, array, member } = task;
   const reserves = spec && [
     spec.cpus && plural(spec.cpus, "core"), spec.memory && bytes(spec.memory), spec.gpus && plural(spec.gpus, "GPU"),
-    ...(spec.resources ?? []),
+    spec.gpu_memory && `${bytes(spec.gpu_memory)} of a GPU`, ...(spec.resources ?? []),
   ];
   return facts([
     ["Command", h("code.block", { tabindex: 0 }, shorten(commandLine(task.command), COMMAND_LENGTH_MAX))],

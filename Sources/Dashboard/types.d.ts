@@ -11,10 +11,11 @@ type Drain = { state: string; reason?: string | null; since?: string | null; dea
 type DrainStatus = Drain & { running: number; unmovable: string[]; waiting_for?: string | null; warnings: string[] };
 type UsageReport = { submitters: SubmitterUsage[]; silent_nodes?: string[]; departed_nodes?: string[] };
 
+type Part = { task: string; submitter?: string; memory: number; used?: number };
 type Card = {
   submitter?: string; idle_seconds?: number;
   name: string; model?: string; memory?: number; used?: number; percent?: number;
-  task?: string; outside?: string; busy: boolean;
+  task?: string; outside?: string; busy: boolean; parts?: Part[];
 };
 type ClusterNode = Amount & {
   id: string; name: string; address: string; state: string; version: string; labels: string[];
@@ -61,7 +62,7 @@ type Checkpoint = {
 };
 type Spec = {
   cpus?: number; memory?: number; gpus?: number; image?: string; resources?: string[]; constraints?: string[];
-  timeout_seconds?: number; unnamed_limits?: string[];
+  gpu_memory?: number; timeout_seconds?: number; unnamed_limits?: string[];
   checkpoint?: string; more_checkpoints?: string[]; checkpoint_every_seconds?: number;
   preemptible?: boolean; launcher?: boolean; files?: object;
   grid?: string[]; local_commit?: string; local_changes?: boolean;

@@ -10,6 +10,7 @@ package protocol ExecutionSettings: Sendable {
     var labels: [String] { get }
     var capacity: Resources { get }
     var devices: [Device] { get }
+    var gpuSizes: [UInt32] { get }
     var faults: [MachineFault] { get }
     var architecture: String? { get }
     var profile: TimingProfile { get }

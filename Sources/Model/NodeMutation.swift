@@ -194,4 +194,12 @@ package enum NodeMutation: String, MutationSwitch {
     case countsAttemptsAgain
     /// A node accepts a task without the time limit that its submitter's limits give it.
     case ignoresTimeoutLimit
+    /// A restarted daemon counts the part of an inherited container as the smallest possible.
+    case forgetsInheritedParts
+    /// A node gives out parts of a GPU that a task has to itself.
+    case sharesWholeGPUs
+    /// A node counts only the parts that were asked for, and not the GPU memory in use.
+    case ignoresGPUMemoryUse
+    /// A node that keeps room for a whole-card task goes on filling every GPU with parts.
+    case emptiesNoGPU
 }

@@ -140,8 +140,8 @@ package final class ContainerRunner: @unchecked Sendable {
     /// The countable resources of this node, and their devices.
     package var inventory: DeviceInventory { devices.inventory }
 
-    /// For each device, the PIDs of the container that holds the device; this call blocks.
-    package var deviceUsers: [Device: [Int32]] { devices.users }
+    /// For each device, the PIDs of the containers that hold the device; this call blocks.
+    package var deviceUsers: DeviceUsers { devices.users }
 
     /// Replaces the inventory; returns each container's devices under their new names.
     package func replaceInventory(with newer: DeviceInventory) -> [ContainerID: [Device]] {
@@ -362,6 +362,7 @@ package final class ContainerRunner: @unchecked Sendable {
         case .perform(.resume): pauses.resume(paths)
         case .perform(.holdSessions): sessions.hold(of: id)
         case .perform(.setTimeLimit(let limit)): TimeLimitFile(paths).set(limit)
+        case .perform(.warn(let line)): paths.addToLog([line])
         case .perform(.remove): remove(paths)
         case .perform(.removeLayer): work.emptyLayer(paths)
         case .perform(.removeLog):
@@ -447,7 +448,7 @@ package final class ContainerRunner: @unchecked Sendable {
             if Files.exists(paths.exitFile) { enqueue(.exitFileAppeared, id) }
         }
         (found.endCause, found.resumed) = (paths.endCause, Files.written(paths.thawMark))
-        found.devices = devices.adopt(paths)
+        (found.devices, found.gpuMebibytes) = devices.adopt(paths)
         return found
     }
 

@@ -160,6 +160,22 @@ struct OptionSample: CustomTestStringConvertible, Sendable {
                 client run --gpus 2 --resource licence=1 true
                 """#),
         OptionSample(
+            testDescription: "a part of a GPU",
+            request: #"""
+                {"command":["true"],"gpu_memory":8589934592}
+                """#,
+            wire: #"""
+                JQEGAQR0cnVlBQVkgICAIAYCgAQIAQELBYCQ38BKOwEHjAECgEA=
+                """#,
+            shown: #"""
+                {"command":["true"],"cpus":0.1,"gpu_memory":8589934592,"grace_seconds":10,\#
+                "memory":67108864,"network":"none","on_partition":"rerun","pids":4096,\#
+                "restart":"on-node-loss","unnamed_limits":["cpus","memory","pids"]}
+                """#,
+            line: #"""
+                client run --gpu-memory 8G true
+                """#),
+        OptionSample(
             testDescription: "a low priority",
             request: #"""
                 {"command":["true"],"priority":-5}

@@ -37,6 +37,9 @@ import Testing
     @Test(arguments: [
         ("--gpus all", "give a number"), ("--gpus device=0", "a100:2"),
         ("--gpus a100:x", "not a valid count"),
+        ("--gpus 0.5", "--gpu-memory 10G"), ("--gpus a100:0.25", "--gpu-memory 10G"),
+        ("--gpu-memory 8G --gpus 1", "omit --gpus"), ("--gpu-memory 8G --nodes 2", "whole GPUs"),
+        ("--gpu-memory 8", "minimum of 256M"), ("--gpu-memory 2T", "maximum"),
         ("--gpus 1.5", "not a valid count"), ("--gpus 0 --resource gpu=2", "contradicts"),
         ("--resource licence", "NAME=COUNT"), ("--resource MATLAB=1", "lower-case"),
         ("--resource cpu=2", "use --cpus"), ("--resource a=1000000001", "whole number"),

@@ -69,6 +69,7 @@ import Testing
         (task.keptUntil, task.causes) = ("t", [])
         var usage = GPUUsage(names: ["0"])
         (usage.meanPercent, usage.peakMebibytes) = (1, 1)
+        usage.cardMebibytes = 1
         task.gpus = GPUUsageView(usage)
         #expect(try keys(task.gpus) == schema("GPUUsage"))
         #expect(try keys(task) == schema("Task"))
@@ -104,7 +105,12 @@ import Testing
         var gpu = GPUReading(Device(resource: "gpu", name: "a/gpu=0"), model: "m")
         (gpu.memoryBytes, gpu.usedBytes, gpu.percent, gpu.outsiders) = (1, 1, 1, "o")
         gpu.idleSeconds = 60
-        #expect(try keys(GPUView(gpu, task: "t", submitter: "s")) == schema("GPU"))
+        var card = GPUView(gpu, task: "t", submitter: "s")
+        let part = GPUReading.Part(
+            task: TaskID(Wide128(high: 1, low: 1)), mebibytes: 1, usedMebibytes: 1)
+        card.parts = [GPUPartView(part, task: "t", submitter: "s")]
+        #expect(try keys(card) == schema("GPU"))
+        #expect(try keys(card.parts?.first) == schema("GPUPart"))
         #expect(try keys(node) == schema("Node"))
         #expect(try keys(node.store) == schema("Store"))
         #expect(try keys(EvictRequest(cascade: true)) == schema("Evict"))
@@ -223,6 +229,8 @@ import Testing
         (change.isDefault, change.limits, change.unlimited, change.unset) = (false, amounts, [], [])
         var limits = LimitsView(defaults: amounts, submitters: [])
         limits.warnings = []
+        var own = SubmitterLimitsView(submitter: "s", limits: amounts, own: [], used: amounts)
+        own.usedGPUs = 0.5
         var retry = RetryRequest(id: "i", ack: "1", fresh: true, from: "f")
         (retry.changes, retry.current, retry.parents) = (RetryChanges(), RetryFiles(), [:])
         var row = RowView(state: .complete)
@@ -233,8 +241,7 @@ import Testing
             "Drain": DrainView(state: "s", reason: "r", since: "t", deadline: "t"),
             "DrainStatus": drain,
             "LimitAmounts": amounts, "LimitRequest": change, "Limits": limits,
-            "SubmitterLimits": SubmitterLimitsView(
-                submitter: "s", limits: amounts, own: [], used: amounts),
+            "SubmitterLimits": own,
             "Health": health,
             "HealthFinding": HealthFindingView(
                 isFailure: true, code: "c", message: "m", remedy: "r", nodes: [], option: "o",

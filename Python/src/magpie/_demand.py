@@ -16,7 +16,7 @@ _LIMITS = ("cpus", "memory", "pids", "disk")
 
 def with_defaults(options: Mapping[str, Option]) -> dict[str, Option]:
     """Reserves one core for a worker without GPUs, so that workers spread over the nodes."""
-    core = {} if _gpu_count(options) else {"cpus": 1}
+    core = {} if _gpu_count(options) or options.get("gpu_memory") else {"cpus": 1}
     # The default core only reserves capacity, so a rootless node need not enforce it.
     is_strict = any(options.get(name) is not None for name in (*_LIMITS, "image"))
     return {**core, "best_effort": not is_strict, **options}
@@ -25,9 +25,12 @@ def with_defaults(options: Mapping[str, Option]) -> dict[str, Option]:
 def slots(node: Node, options: Mapping[str, Option]) -> int:
     """How many workers fit the node's cores and its GPUs, of whatever model."""
     counts = []
+    cards = node.get("resources", {}).get("gpu", {})
     if gpus := _gpu_count(options):
-        counts.append(int(node.get("resources", {}).get("gpu", {}).get("total", 0)) // gpus)
-    if options.get("cpus") or not gpus:
+        counts.append(int(cards.get("total", 0)) // gpus)
+    elif part := _size(options.get("gpu_memory")):
+        counts.append(int(cards.get("total", 0)) * (int(cards.get("memory", 0)) // part))
+    if options.get("cpus") or not counts:
         cpus = str(options.get("cpus") or 1)
         cores = float(cpus[:-1]) / 1000 if cpus.endswith("m") else float(cpus)
         if not cores > 0:
@@ -73,3 +76,11 @@ def _gpu_count(options: Mapping[str, Option]) -> int:
             count = re.search(r"[:=](\d+)$", word)
             return int(count[1]) if count else 1
     return 0
+
+
+def _size(option: Option) -> int:
+    """Parses bytes, or a size such as 8G. Any other value counts as 0; the client validates it."""
+    found = re.fullmatch(r"(\d+\.?\d*) ?([kmgt]?)(i?b)?", str(option).lower())
+    if found is None:
+        return 0
+    return int(float(found[1]) * (1 << 10 * " kmgt".index(found[2] or " ")))

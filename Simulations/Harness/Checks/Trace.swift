@@ -167,6 +167,7 @@ package struct Trace {
         case .pause: 104
         case .resume: 105
         case .holdSessions: 106
+        case .warn: 108
         case .setTimeLimit(let limit): UInt64(limit?.nanoseconds ?? 0) << 8 | 107
         }
     }

@@ -14,7 +14,9 @@ struct DeviceWorkload {
     private var random: SeededGenerator
     /// The random generator for changes to a running daemon's GPUs.
     private var changes: SeededGenerator
-    private var isOn = false
+    private(set) var isOn = false
+    /// The GPUs that every daemon of a study offers.
+    var fixed: [Device] = []
 
     /// Seeds separate generators, so that devices do not affect the run's other draws.
     init(seed: UInt64) {
@@ -38,6 +40,10 @@ struct DeviceWorkload {
     /// Gives a starting daemon a random number of licences, and a random selection of GPUs in
     /// random order.
     mutating func equip(_ configuration: inout NodeConfiguration) {
+        if !fixed.isEmpty {
+            configuration.devices = fixed
+            configuration.capacity.counts[ResourceCounts.gpu] = UInt32(fixed.count)
+        }
         guard isOn else { return }
         let gpuCount = Self.requestMax + random.index(below: 3)
         configuration.devices = Array(Self.installed.shuffled(using: &random).prefix(gpuCount))
@@ -62,7 +68,7 @@ struct DeviceWorkload {
     mutating func damage(_ containers: inout [AdoptedContainer]) {
         for index in containers.indices
         where !containers[index].devices.isEmpty && random.happens(0.1) {
-            containers[index].devices = Self.installed
+            (containers[index].devices, containers[index].gpuMebibytes) = (Self.installed, 0)
         }
     }
 }

@@ -1,7 +1,7 @@
 import Cluster
 import Model
 
-/// Checks the runtime's containers: no device is shared, and no resource count is exceeded.
+/// Checks the runtime's containers: no device is shared but in parts, and no resource count is exceeded.
 extension World {
     /// Sometimes changes a machine's GPUs, and notifies its daemon.
     func changeDevices(of machine: Machine) {
@@ -24,24 +24,26 @@ extension World {
             return
         }
         counts.deviceAssignments += new.devices.count
-        let wanted = Int(new.counts[ResourceCounts.gpu])
+        let wanted = new.gpuMebibytes > 0 ? 1 : Int(new.counts[ResourceCounts.gpu])
         if new.devices.count != wanted || Set(new.devices).count != wanted
             || !new.devices.allSatisfy(machine.offer.devices.contains)
         {
             let names = new.devices.map(\.name)
             checker.fail("\(machine.name) gave \(names) to \(id), for \(wanted) GPUs", at: now)
         }
-        var used = new.counts
+        var (used, shared) = (new.counts, Set<Device>())
         for other in machine.runtime.ids where other != id {
             guard let container = machine.runtime[other] else { continue }
             if case .ended = container.phase { continue }
             used = used + container.counts
-            guard let device = container.devices.first(where: new.devices.contains) else {
-                continue
-            }
+            if container.gpuMebibytes > 0 { shared.formUnion(container.devices) }
+            guard let device = container.devices.first(where: new.devices.contains),
+                new.gpuMebibytes == 0 || container.gpuMebibytes == 0
+            else { continue }
             checker.fail(
                 "\(device.name) of \(machine.name) has two holders: \(other) and \(id)", at: now)
         }
+        used[ResourceCounts.gpu] += UInt32(shared.count)
         // Adopted containers may already use more than the node offers, so check only the resources
         // that the new container asks for.
         for name in new.counts.entries.map(\.name) where used[name] > machine.offer.counts[name] {

@@ -86,7 +86,9 @@ extension World {
     ///
     /// These faults occur only in the safety phase.
     func changeMachine(_ machine: Machine) {
-        guard scenario.hasBadMachines, machine.node != nil, machine.frozenUntil <= now else {
+        guard machine.node != nil, machine.frozenUntil <= now else { return }
+        guard scenario.hasBadMachines else {
+            if parts.isOn { readGPUs(of: machine, busy: []) }
             return
         }
         let busy = Set(
@@ -94,12 +96,7 @@ extension World {
         lab[machine].busy = busy
         lab[machine].busySinceGrant = lab[machine].busySinceGrant.mapValues(busy.intersection)
             .filter { !$1.isEmpty }
-        let readings = machine.offer.devices.map { device in
-            var reading = GPUReading(device, model: "A100")
-            (reading.isBusy, reading.percent) = (busy.contains(device), 50)
-            return reading
-        }
-        tell(machine, .gpusRead(readings))
+        readGPUs(of: machine, busy: busy)
         let isUnmounted = isSafetyPhase && lab.random.happens(0.3)
         guard isUnmounted != lab[machine].isUnmounted else { return }
         lab[machine].isUnmounted = isUnmounted
@@ -199,10 +196,11 @@ extension World {
         if !spec.volumes.isEmpty, lab[machine].unmountedClaims.contains(id) {
             checker.fail("\(machine.name) created \(id) without its mount", at: now)
         }
-        if spec.resources.counts[ResourceCounts.gpu] > 0, lab[machine].unmountedClaims.contains(id)
-        {
+        if spec.resources.usesGPU, lab[machine].unmountedClaims.contains(id) {
             checker.fail("\(machine.name) gave \(id) a GPU without its driver", at: now)
         }
+        // A part may use what outside programs leave; `checkPart` counts their memory.
+        guard spec.resources.gpuMebibytes == 0 else { return }
         if lab[machine].busySinceGrant[id]?.isDisjoint(with: machine.runtime[id]?.devices ?? [])
             == false
         {

@@ -51,6 +51,8 @@ package struct VirtualRuntime: Sendable {
         package let counts: ResourceCounts
         /// The devices that the container was created with.
         package let devices: [Device]
+        /// The container's part of its GPU, in MiB.
+        let gpuMebibytes: UInt32
         /// Why the node decided to end the container, if it did; survives a daemon crash.
         package fileprivate(set) var endCause: EndCause?
         /// Whether the main program exited before the stop request, while other processes kept the
@@ -119,7 +121,8 @@ package struct VirtualRuntime: Sendable {
             containers[id] = Container(
                 phase: .creating, behaviour: Behaviour(of: spec),
                 onPartition: spec.onPartition, counts: spec.resources.counts,
-                devices: devices, generation: lastGeneration)
+                devices: devices, gpuMebibytes: spec.resources.gpuMebibytes,
+                generation: lastGeneration)
             return [step(id, refusal ?? .created, draw(latency.create))]
         case .kill:
             let nothing = ContainerFailure(code: 125, message: "there is no such container")
@@ -127,7 +130,7 @@ package struct VirtualRuntime: Sendable {
                 Step(id: id, event: .failed(nothing), generation: 0, delay: draw(latency.kill))
             ]
         case .start, .signal, .stop, .noteEnd, .remove, .removeLayer, .removeLog, .pause, .resume,
-            .holdSessions, .setTimeLimit:
+            .holdSessions, .setTimeLimit, .warn:
             return []
         }
     }
@@ -384,7 +387,7 @@ package struct VirtualRuntime: Sendable {
             case .creating: return nil
             }
             var found = AdoptedContainer(id: id, state: state, endCause: container.endCause)
-            found.devices = container.devices
+            (found.devices, found.gpuMebibytes) = (container.devices, container.gpuMebibytes)
             return found
         }
     }

@@ -44,7 +44,7 @@ extension World {
         let spec = job.spec
         guard machine.inventoryInstance == machine.instance, wanted.systemFiles.isEmpty,
             spec.array == nil,
-            spec.dependencies.isEmpty, spec.notBefore == nil, spec.resources.counts.isEmpty,
+            spec.dependencies.isEmpty, spec.notBefore == nil, !spec.resources.hasNamedResource,
             spec.labels.isEmpty,
             node.nodes(at: machine.clock.local(at: now)).contains(where: {
                 isRival($0, of: machine)

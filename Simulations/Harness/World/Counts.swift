@@ -38,6 +38,10 @@ package struct Counts: Sendable {
     package var creates = 0
     /// Devices that were assigned to containers.
     package var deviceAssignments = 0
+    /// Parts that were put on a GPU beside others.
+    package var sharedParts = 0
+    /// Warnings to tasks that a part was exceeded.
+    package var partWarnings = 0
     /// Changes of a running daemon's devices.
     package var deviceChanges = 0
     /// Programs that were started.

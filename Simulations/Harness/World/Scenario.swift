@@ -82,6 +82,8 @@ package struct Scenario: Sendable {
     package var hasTimedWork = false
     /// How likely it is that nodes have GPUs and licences that tasks ask for, 0…1.
     package var deviceChance = 0.0
+    /// The chance that tasks ask for parts of GPUs, in a run that has GPUs, 0…1.
+    package var partChance = 0.0
     /// The chance that some tasks upload software that not every machine can run, 0…1.
     package var softwareChance = 0.0
     /// How likely it is that some tasks have checkpoints, 0…1.

@@ -62,6 +62,7 @@ extension World {
                 refusal = .vanished("no guard")
             }
         }
+        if case .warn = command { checkWarning(to: id, on: machine) }
         followFolder(command, on: id, of: machine)
         followWork(command, on: id, of: machine)
         let steps = machine.runtime.perform(
@@ -76,6 +77,7 @@ extension World {
             checkRoom(for: id, on: machine)
             checkSlowStart(of: spec, id, on: machine)
             checkDevices(of: id, on: machine)
+            checkPart(of: id, on: machine)
             checkMachine(for: spec, id, on: machine)
             checkCapacity(for: spec, id, on: machine)
             checkMemoryCap(of: spec, id, on: machine)

@@ -26,6 +26,7 @@ extension World {
             noteKeptRoom(at: ContainerID(task: task, token: token), on: machine)
             noteRankGrant(task)
             checkBackoff(at: ContainerID(task: task, token: token), on: machine)
+            noteReadings(at: ContainerID(task: task, token: token), on: machine)
             noteMemoryCap(at: ContainerID(task: task, token: token), on: machine)
             checkDataDelay(ofGrant: task, to: machine)
             noteCheckpointGrant(ContainerID(task: task, token: token), to: machine)

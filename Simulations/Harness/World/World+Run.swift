@@ -86,6 +86,7 @@ extension World {
         if scenario.features >= .arrays {
             arrays.draw(for: scenario, hasOlderNodes: files.isRollingUpgrade)
         }
+        if devices.isOn, !isRollingUpgrade { parts.draw(for: scenario) }
         guard isRollingUpgrade else { return }
         // Often start only one or two nodes on the older version, so that the upgrade tends to
         // finish while faults are still being injected.
@@ -155,6 +156,7 @@ extension World {
         var job = job
         sharing.equip(&job.spec, for: scenario)
         ranks.equip(&job, for: scenario)
+        parts.equip(&job.spec)
         pauses.equip(&job.spec, for: scenario)
         equipMembers(of: &job, at: due)
         let number = clients.add(job)

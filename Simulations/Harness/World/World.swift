@@ -73,6 +73,7 @@ package final class World {
     var checkpointLedger = CheckpointLedger()
     var clients: Clients
     var devices: DeviceWorkload
+    var parts: PartWorkload
     var lab: MachineWorkload
     var sharing: SharingWorkload
     var ranks: RankWorkload
@@ -147,6 +148,7 @@ package final class World {
         library = ImageLibrary(seed: scenario.seed)
         lab = MachineWorkload(seed: scenario.seed)
         devices = DeviceWorkload(seed: scenario.seed)
+        parts = PartWorkload(seed: scenario.seed)
         sharing = SharingWorkload(seed: scenario.seed)
         ranks = RankWorkload(seed: scenario.seed)
         pauses = PauseWorkload(seed: scenario.seed)

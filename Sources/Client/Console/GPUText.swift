@@ -13,9 +13,12 @@ package enum GPUText {
             separator: ", ")
     }
 
-    /// A table with a row per GPU; a node that reports no GPU details gets a single row.
+    /// A table with a row per GPU and per part; a node that reports no GPU details gets a single row.
     package static func table(of nodes: [NodeView], shortensIDs: Bool = false) -> Table {
         var table = Table(header: ["NODE", "GPU", "MODEL", "MEMORY", "USE", "USED BY"])
+        func name(_ id: String, _ submitter: String?) -> String {
+            "task \(shortensIDs ? ShortID.of(id) : id)" + (submitter.map { " of \($0)" } ?? "")
+        }
         for node in nodes where node.state.isMember {
             if node.gpus == nil, let count = node.resources?[ResourceCounts.gpu] {
                 table.rows.append([
@@ -24,19 +27,26 @@ package enum GPUText {
                 ])
             }
             for gpu in node.gpus ?? [] {
-                let task = gpu.task.map { id in
-                    "task \(shortensIDs ? ShortID.of(id) : id)"
-                        + (gpu.submitter.map { " of \($0)" } ?? "")
-                        + (gpu.idleText.map { ", \($0)" } ?? "")
+                let shared = gpu.parts.map {
+                    "\($0.count) part\($0.count == 1 ? "" : "s"), "
+                        + "\(UsageText.short($0.map(\.memory).reduce(0) { $0 &+ $1 })) in all"
+                }
+                let task = (shared ?? gpu.task.map { name($0, gpu.submitter) }).map {
+                    $0 + (gpu.idleText.map { ", \($0)" } ?? "")
                 }
                 let users = [task, gpu.outside.map { "\(gpu.busy ? "busy" : "outside"): \($0)" }]
                     .compactMap { $0 }
-                let memory = [gpu.used, gpu.memory].map { $0.map(UsageText.short) ?? "-" }.joined(
-                    separator: "/")
                 table.rows.append([
-                    node.name, gpu.name, gpu.model ?? "-", memory, use(of: [gpu]) ?? "-",
+                    node.name, gpu.name, gpu.model ?? "-", ratio(gpu.used, gpu.memory),
+                    use(of: [gpu]) ?? "-",
                     users.isEmpty ? "-" : users.joined(separator: "; "),
                 ])
+                table.rows += (gpu.parts ?? []).map {
+                    [
+                        node.name, gpu.name, "part", ratio($0.used, $0.memory), "-",
+                        name($0.task, $0.submitter) + ($0.isExceeded ? ", over its part" : ""),
+                    ]
+                }
             }
         }
         return table
@@ -61,5 +71,28 @@ package enum GPUText {
                 ?? usage.memoryPeak.map { "\(UsageText.bytes($0)) at peak" },
         ].compactMap { $0 }
         return usage.text + (figures.isEmpty ? "" : ": " + figures.joined(separator: ", "))
+    }
+
+    /// Which size to ask for, if a task has exceeded its part or left most of a whole GPU unused.
+    package static func advice(for task: TaskView, now: [GPUView] = []) -> String? {
+        guard let usage = task.gpus, let card = usage.cardMemory,
+            let peak = usage.memoryPeak ?? now.first?.used
+        else { return nil }
+        let option = Resources.gpuOption(forPeak: peak >> 20, onCard: UInt32(clamping: card >> 20))
+        if let part = task.spec?.gpuMemory {
+            return peak > part
+                ? "it has used more than its part of the GPU; ask for \(option)" : nil
+        }
+        // A task that failed may not have reached its peak, and an idle card has some memory in use.
+        guard task.state == .complete, task.ranks == nil, peak < card / 4,
+            peak >> 20 >= Resources.gpuParts.lowerBound
+        else { return nil }
+        return
+            "it used \(UsageText.short(peak)) of the GPU's \(UsageText.short(card)); with \(option) "
+            + "in place of --gpus 1, several such tasks share a card"
+    }
+
+    private static func ratio(_ used: UInt64?, _ total: UInt64?) -> String {
+        [used, total].map { $0.map(UsageText.short) ?? "-" }.joined(separator: "/")
     }
 }

@@ -52,6 +52,7 @@ extension NodeConfiguration {
             name: name, version: version, capacity: capacity, labels: labels,
             isEligible: takesTasks, profile: profile)
         metadata.features = features
+        metadata.gpuSizes = gpuSizes
         if features >= .release3 { metadata.report = NodeAbilities(self).report }
         if features >= .release4 { metadata.report?.options = options }
         if metadata.encoded.count > NodeMetadata.sizeBytesMax - NodeOptions.headroomBytes {
@@ -62,6 +63,7 @@ extension NodeConfiguration {
         // level. Drop the timing profile first: it is only used for a warning.
         if !metadata.isWithinBounds { metadata.profile = nil }
         if !metadata.isWithinBounds { metadata.report = nil }
+        if !metadata.isWithinBounds { metadata.gpuSizes = [] }
         for fault in faults where features >= .release5 { metadata.add(fault) }
         return metadata
     }

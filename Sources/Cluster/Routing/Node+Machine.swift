@@ -57,6 +57,22 @@ extension Node {
         for id in executor.supervisor.devicesChanged(offer) {
             execute(.container(id, .declined("the node's devices have changed")))
         }
+        updateGPUSizes()
+        reviewCandidates()
+    }
+
+    /// Records the GPU driver's readings, which also tell the sizes of the cards.
+    mutating func gpusRead(_ readings: [GPUReading]) {
+        perform(executor.supervisor.gpusRead(readings, at: now))
+        dispatcher.scheduler.wake()
+        updateGPUSizes()
+    }
+
+    private mutating func updateGPUSizes() {
+        let sizes = executor.supervisor.devices.gpuSizes
+        guard sizes != configuration.gpuSizes else { return }
+        configuration.gpuSizes = sizes
+        reconfigure()
         reviewCandidates()
     }
 

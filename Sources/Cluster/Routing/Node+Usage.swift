@@ -8,7 +8,7 @@ extension Node {
         // An earlier release has started containers without opening them in the ledger.
         for id in supervisor.claims(where: { $0.phase == .running }) {
             guard let allocation = supervisor.live(id) else { continue }
-            usage.begin(id, allocation.spec, at: allocation.started)
+            usage.begin(id, allocation.spec, allocation.gpuUsage, at: allocation.started)
         }
         usage.keepHouse(isHeld: supervisor.answersFor, wall: wallTime, at: now)
         if usage.hasWrites { persist([], for: nil) }

@@ -64,6 +64,10 @@ package struct NodeConfiguration: ReportSettings {
     package var capacity: Resources
     /// The devices behind the named resources in `capacity`, such as one device for each GPU.
     package var devices: [Device] = []
+    /// The different sizes of the GPUs that take parts, in MiB, rising.
+    package var gpuSizes: [UInt32] = [] {
+        didSet { capacity.offerPart(upTo: gpuSizes.last ?? 0) }
+    }
     /// The machine's current faults, the most severe first.
     package var faults: [MachineFault] = []
     /// Labels `K=V`, sorted.

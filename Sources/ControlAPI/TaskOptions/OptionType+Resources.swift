@@ -76,9 +76,26 @@ extension OptionType<UInt32, UInt32> {
                     "\(text) is not supported, since the node chooses the GPUs; give a number, or "
                         + "a model and a number, such as a100:2")
             }
+            if let share = Double(text), share > 0, share != share.rounded() {
+                throw InvalidInput(
+                    "\(text) is not a valid count; for a part of a GPU, give its size instead, as in "
+                        + "--gpu-memory 10G")
+            }
             return try number.parse(values)
         }
         return type
+    }()
+}
+
+extension OptionType<UInt64, UInt32> {
+    /// A part of a GPU: a size, rounded up to MiB.
+    static let gpuPart: Self = {
+        let (least, most) = (
+            Resources.gpuParts.lowerBound, UInt64(Resources.gpuParts.upperBound) << 20
+        )
+        return OptionType<UInt64, UInt64>.size(in: UInt64(least) << 20...most).converted(
+            read: { UInt32(($0 + (1 << 20 - 1)) >> 20) }, show: { $0 == 0 ? nil : UInt64($0) << 20 }
+        )
     }()
 }
 
@@ -101,7 +118,7 @@ extension TaskSpec {
 }
 
 extension SpecView {
-    /// Checks that `gpus` and `resources` agree, and stay within a spec's limits.
+    /// Checks that `gpus`, `gpu_memory` and `resources` agree, and stay within a spec's limits.
     func checkCounts(in spec: TaskSpec) throws(InvalidInput) {
         let listed = try (resources ?? []).map(Quantities.resource)
         if let gpus, let other = listed.first(where: { $0.name == ResourceCounts.gpu }),
@@ -110,6 +127,16 @@ extension SpecView {
             throw InvalidInput(
                 field: "gpus",
                 "\(gpus) contradicts the resource gpu=\(other.count); omit one of them")
+        }
+        if spec.resources.gpuMebibytes > 0, spec.gpuCount > 0 {
+            throw InvalidInput(
+                field: "gpu_memory",
+                "a task gets either a part of one GPU or whole ones, so omit --gpus; to choose a "
+                    + "model, use for example --constraint gpu=a100")
+        }
+        if spec.resources.gpuMebibytes > 0, spec.ranks != nil || nodes != nil {
+            throw InvalidInput(
+                field: "gpu_memory", "a task with --nodes needs whole GPUs; use --gpus instead")
         }
         guard spec.resources.counts.entries.count <= ResourceCounts.countMax else {
             throw InvalidInput(field: "resources", InvalidInput.tooManyResources.cause)

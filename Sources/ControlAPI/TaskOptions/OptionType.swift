@@ -135,8 +135,12 @@ extension OptionType<UInt32, UInt32> {
 
 extension OptionType<UInt64, UInt64> {
     /// A size option: bytes in JSON, and a number with a unit on the command line.
-    static func size(atLeast minimum: UInt64) -> Self {
-        Self(
+    static func size(atLeast minimum: UInt64) -> Self { size(in: minimum...UInt64.max) }
+
+    /// A size option with an upper bound too.
+    static func size(in range: ClosedRange<UInt64>) -> Self {
+        let (minimum, maximum) = (range.lowerBound, range.upperBound)
+        return Self(
             schema: [#""type": "integer""#], flagNote: " Takes a size such as 512M or 2G.",
             apiNote: " In bytes.",
             parse: { (values) throws(InvalidInput) in try Quantities.bytes(values[0]) },
@@ -144,7 +148,10 @@ extension OptionType<UInt64, UInt64> {
         ).requiring(
             { $0 >= minimum },
             else: { "\($0) bytes is less than the minimum of \(Quantities.text(bytes: minimum))" }
-        ).accepting("minimum", minimum).accepting("maximum", UInt64.max)
+        ).requiring(
+            { $0 <= maximum },
+            else: { "\($0) bytes is more than the maximum of \(Quantities.text(bytes: maximum))" }
+        ).accepting("minimum", minimum).accepting("maximum", maximum)
     }
 }
 

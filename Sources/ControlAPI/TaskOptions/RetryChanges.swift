@@ -8,7 +8,7 @@ package struct RetryChanges: Hashable, Sendable {
     /// The accepted JSON keys, spelled as in a task's spec.
     package static let fieldNames: Set<String> = [
         "cpus", "memory", "pids", "gpus", "resources", "disk", "shm_size", "constraints",
-        "priority",
+        "gpu_memory", "priority",
         "preemptible", "not_before", "timeout_seconds", "grace_seconds",
     ]
 
@@ -18,6 +18,9 @@ package struct RetryChanges: Hashable, Sendable {
 
     /// Validates the options, and sets them in a spec.
     package func apply(to spec: inout TaskSpec) throws(InvalidInput) {
+        // A part and whole GPUs replace each other.
+        if view.gpuMemory != nil { spec.gpuCount = 0 }
+        if view.gpus != nil { spec.resources.gpuMebibytes = 0 }
         for option in Self.options { try option.read(view, &spec) }
         try view.checkCombinations(in: spec)
         try view.checkCounts(in: spec)

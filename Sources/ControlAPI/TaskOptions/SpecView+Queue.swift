@@ -11,6 +11,11 @@ extension SpecView {
             apiHelp: "Give the task this many GPUs of its node, for its sole use."
         ).takingGPUModel,
         TaskOption(
+            "gpu_memory", .init("gpu-memory", value: "size"),
+            view: \.gpuMemory, spec: \.resources.gpuMebibytes, type: .gpuPart,
+            help: "Give the task this much of one GPU's memory, and share the card with other such "
+                + "tasks."),
+        TaskOption(
             "resources", .init("resource", value: "name=count"),
             view: \.resources, spec: \.otherCounts, type: .resourceCounts,
             help: "Reserve a resource that nodes offer with 'daemon start --resource': "

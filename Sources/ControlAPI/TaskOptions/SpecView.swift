@@ -103,6 +103,8 @@ package struct SpecView: Hashable, Sendable {
     package var launcher: Bool?
     /// How many GPUs the task gets.
     package var gpus: UInt32?
+    /// The task's part of one GPU's memory, in bytes.
+    package var gpuMemory: UInt64?
     /// The requested named resources other than GPUs, each as `NAME=COUNT`.
     package var resources: [String]?
     /// Tasks with a higher priority start first.

@@ -130,8 +130,15 @@ package struct SubmitterLimitsView: Codable, Hashable, Sendable {
     package var limits: LimitAmounts
     /// The kinds of limit that are set for this submitter, overriding the defaults.
     package var own: [String]
-    /// The submitter's current usage.
+    /// The submitter's current usage; parts of GPUs are rounded up together.
     package var used: LimitAmounts
+    /// The GPUs in use, with parts as fractions of their cards; absent without parts.
+    package var usedGPUs: Double?
+
+    private enum CodingKeys: String, CodingKey {
+        case submitter, limits, own, used
+        case usedGPUs = "used_gpus"
+    }
 
     package init(submitter: String?, limits: LimitAmounts, own: [String], used: LimitAmounts) {
         self.submitter = submitter

@@ -153,6 +153,9 @@ extension NodeView {
         resources = (used + total).entries.reduce(into: [:]) {
             $0[$1.name] = ResourceView(used: used[$1.name], total: total[$1.name])
         }
+        if node.capacity.gpuMebibytes > 0 {
+            resources?[ResourceCounts.gpu]?.memory = UInt64(node.capacity.gpuMebibytes) << 20
+        }
         evicted = node.eviction.map { Quantities.text($0.time) }
         evictedBy = node.eviction.map { $0.authorName ?? "\($0.author)" }
         drain = node.drain.map(DrainView.init)

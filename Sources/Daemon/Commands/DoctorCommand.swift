@@ -15,7 +15,8 @@ struct DoctorCommand: AsyncParsableCommand {
             Reports missing prerequisites and any limits that this machine cannot enforce. It also \
             starts a real container and verifies that its read-only mounts are read-only, checks \
             whether --network outbound works, and lists the GPUs and other devices. For each free \
-            NVIDIA GPU it runs 'nvidia-smi -L' in a container, which must see just that one.
+            NVIDIA GPU it runs 'nvidia-smi -L' in a container, which must see just that one. On \
+            one of them it runs two tasks with --gpu-memory at once, which both use CUDA.
 
             Exits with 0 if tasks can run here, and with 1 otherwise.
 
@@ -46,6 +47,7 @@ struct DoctorCommand: AsyncParsableCommand {
     @Option(help: .private) var trialFolder: String?
     @Flag(help: .private) var trialOutbound = false
     @Option(help: .private) var trialDevice: String?
+    @Flag(help: .private) var trialParts = false
 
     func run() async throws {
         if let trialFolder { return try await runContainer(in: trialFolder) }
@@ -73,12 +75,16 @@ struct DoctorCommand: AsyncParsableCommand {
                 ["doctor", "--trial-folder", $0]
             }
             if container.level == .ok {
-                findings += Doctor.tryGPUs(
-                    devices.census, offering: devices.inventory, for: directory, runtime: runtime
-                ) {
-                    ["doctor", "--trial-folder", $0, "--trial-device", $1]
+                func arguments(_ folder: String, _ device: String) -> [String] {
+                    ["doctor", "--trial-folder", folder, "--trial-device", device]
                         + (options["cdi-dir"] ?? []).map { "--cdi-dir=\($0)" }
                 }
+                findings += Doctor.tryGPUs(
+                    devices.census, offering: devices.inventory, for: directory, runtime: runtime,
+                    arguments: arguments)
+                findings += Doctor.tryParts(
+                    devices.census, offering: devices.inventory, for: directory, runtime: runtime
+                ) { arguments($0, $1) + ["--trial-parts"] }
                 findings.append(
                     Doctor.tryOutboundNetwork(for: directory, runtime: runtime) {
                         ["doctor", "--trial-outbound", "--trial-folder", $0]
@@ -120,6 +126,14 @@ struct DoctorCommand: AsyncParsableCommand {
         do {
             umask(0o022)
             try RootlessUser.enter(for: folder, arguments: Array(CommandLine.arguments.dropFirst()))
+            if trialParts, let trialDevice {
+                let settings = try ResourceSettings(resources.given)
+                let found = try await Doctor.runParts(
+                    in: folder, runtime: runtime, on: trialDevice,
+                    among: try Self.devices(resources.given).inventory
+                ) { settings.census(asking: settings.driver, waiting: GPUDriver.answerTimeMax) }
+                return print(found)
+            }
             print(
                 try await Doctor.runContainer(
                     in: folder, runtime: runtime, isOutbound: trialOutbound,

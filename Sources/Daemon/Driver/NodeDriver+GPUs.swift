@@ -30,9 +30,16 @@ extension Node {
     /// The GPUs of this node, and of the peers that have answered lately.
     var gpuViews: [NodeID: [GPUView]] {
         gpus(at: NodeDriver.now).filter { !$1.readings.isEmpty }.mapValues {
-            $0.readings.map {
-                GPUView(
-                    $0, task: $0.holder.map(shownID), submitter: $0.holder.flatMap(spec)?.submitter)
+            $0.readings.map { reading in
+                var view = GPUView(
+                    reading, task: reading.holder.map(shownID),
+                    submitter: reading.holder.flatMap(spec)?.submitter)
+                let parts = reading.parts.map {
+                    GPUPartView(
+                        $0, task: shownID(of: $0.task), submitter: spec(of: $0.task)?.submitter)
+                }
+                view.parts = parts.isEmpty ? nil : parts
+                return view
             }
         }
     }

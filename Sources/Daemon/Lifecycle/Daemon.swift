@@ -106,7 +106,7 @@ enum Daemon {
         let devices = runner.flatMap { devices?.reading(beside: $0) }
         let machine = MachineWatch(settings, devices: devices, logger: logger)
         let configuration = configuration(
-            settings, transport.address, own, runner, devices?.labels, machine.faults)
+            settings, transport.address, own, runner, devices, machine.faults)
         boot.hasLostLock = damage.concernsLock
         boot.isKeyNew = isKeyNew
         let node = try makeNode(boot, configuration, origin, seeds, settings)
@@ -299,7 +299,7 @@ enum Daemon {
 
     private static func configuration(
         _ settings: DaemonSettings, _ bound: PeerAddress, _ own: [UInt8]?,
-        _ runner: ContainerRunner?, _ labels: [String]?, _ faults: [MachineFault]
+        _ runner: ContainerRunner?, _ devices: DeviceWatch?, _ faults: [MachineFault]
     ) -> NodeConfiguration {
         var advertise = settings.advertise ?? bound
         if let own { advertise.ip = own }
@@ -308,7 +308,8 @@ enum Daemon {
             name: settings.name, advertise: advertise, capacity: settings.capacity)
         configuration.capacity.counts = runner?.inventory.counts ?? ResourceCounts()
         configuration.devices = runner?.inventory.devices ?? []
-        (configuration.labels, configuration.faults) = (labels ?? settings.labels, faults)
+        (configuration.labels, configuration.faults) = (devices?.labels ?? settings.labels, faults)
+        configuration.gpuSizes = devices?.readings.sharedSizes ?? []
         configuration.architecture = HostRootView.architecture
         configuration.profile = settings.profile
         configuration.policy = settings.policy

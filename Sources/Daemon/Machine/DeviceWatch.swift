@@ -64,7 +64,7 @@ struct DeviceWatch: Sendable {
         while true {
             try await Task.sleep(for: Self.interval)
             let before = watch
-            let tasks = await watch.askDriver(runner, on: thread)
+            var tasks = await watch.askDriver(runner, on: thread)
             if !watch.catalog.isCurrent || watch.census.roll != watch.roll
                 || watch.labels != before.labels
             {
@@ -82,13 +82,17 @@ struct DeviceWatch: Sendable {
                 offer.labels = watch.labels
                 if !now.offersSame(as: before.inventory) || watch.labels != before.labels {
                     report(.devicesChanged(offer))
+                    // The last readings name the devices as they were.
+                    if !watch.readings.isEmpty { tasks = tasks ?? [:] }
                 }
             }
             if let tasks {
                 watch.readings = await thread.run { [watch] in
                     watch.census.readings(
                         of: watch.inventory,
-                        tasks: tasks.merging(runner.deviceUsers, uniquingKeysWith: +))
+                        tasks: tasks.merging(runner.deviceUsers) {
+                            $0.merging($1, uniquingKeysWith: +)
+                        })
                 }
                 report(.gpusRead(watch.readings))
             }
@@ -103,7 +107,7 @@ struct DeviceWatch: Sendable {
 
     /// Queries the GPU driver and returns the tasks' PIDs per device; `nil` if not due.
     private mutating func askDriver(_ runner: ContainerRunner, on thread: BlockingQueue) async
-        -> [Device: [Int32]]?
+        -> DeviceUsers?
     {
         let start = ContinuousClock.now
         guard start >= nextQuestion else { return nil }

@@ -95,6 +95,10 @@ package struct Eligibility: Sendable {
             reasons.append(.lacksResource(entry, offered: capacity.counts[entry.name]))
         }
         let request = spec.resources
+        if request.gpuMebibytes > capacity.gpuMebibytes {
+            reasons.append(
+                .lacksGPUMemory(wanted: request.gpuMebibytes, offered: capacity.gpuMebibytes))
+        }
         func compare(_ kind: LimitKind) {
             let (wanted, offered) = (kind.amount(in: request), kind.amount(in: capacity))
             if wanted > offered {

@@ -24,6 +24,8 @@ package enum Ineligibility: Hashable, Sendable {
     case tooSmall(LimitKind, wanted: UInt64, offered: UInt64)
     /// The task requests more of a named resource than the node has.
     case lacksResource(ResourceCounts.Entry, offered: UInt32)
+    /// The task requests a larger part than any GPU of the node can give, in MiB.
+    case lacksGPUMemory(wanted: UInt32, offered: UInt32)
     /// The volume is outside the allowed directories.
     case volumeForbidden(String)
     /// The root file system is outside the allowed directories.
@@ -66,6 +68,7 @@ package enum Ineligibility: Hashable, Sendable {
         switch self {
         case .tooSmall(_, let wanted, let offered): Double(offered) / Double(wanted)
         case .lacksResource(let wanted, let offered): Double(offered) / Double(wanted.count)
+        case .lacksGPUMemory(let wanted, let offered): Double(offered) / Double(wanted)
         default: nil
         }
     }
@@ -94,6 +97,10 @@ extension Ineligibility: CustomStringConvertible {
         case .lacksResource(let wanted, let offered):
             "has only \(offered) of the resource \(wanted.name), and the task requests "
                 + "\(wanted.count)"
+        case .lacksGPUMemory(_, offered: 0): "has no GPU that tasks can share"
+        case .lacksGPUMemory(let wanted, let offered):
+            "has no GPU with more than \(Resources.gpuText(offered)), and the task requests "
+                + Resources.gpuText(wanted)
         case .volumeForbidden(let path): "does not allow the volume \(path) (--allow-volume)"
         case .rootfsForbidden(let path):
             "does not allow the root file system \(path) (--allow-volume)"
@@ -144,6 +151,10 @@ extension Ineligibility {
         case .tooSmall(let kind, _, _): "request less with --\(kind.name) (or add a larger node)"
         case .lacksResource(let wanted, _):
             "add a node that has \(wanted.count) of the resource \(wanted.name)"
+        case .lacksGPUMemory(_, offered: 0):
+            "ask for a whole GPU with --gpus 1 (a part needs an NVIDIA card of known memory, without "
+                + "MIG or exclusive mode)"
+        case .lacksGPUMemory: "request less with --gpu-memory, or a whole GPU with --gpus 1"
         case .volumeForbidden(let path), .rootfsForbidden(let path):
             restart(with: "allow-volume", path)
         case .otherArchitecture(_, let wanted): "add a node with the architecture \(wanted)"

@@ -14,8 +14,8 @@ extension MachineFault {
                 where: overlaps)
                 || spec.rootfs == .host && SoftwareLabel.paths(in: labels).contains(where: overlaps)
         case .gpuSpecOutdated, .gpuSpecMissing:
-            spec.rootfs != .host && spec.resources.counts[ResourceCounts.gpu] > 0
-        case .gpuDriverMismatch, .gpuDriverAwaited: spec.resources.counts[ResourceCounts.gpu] > 0
+            spec.rootfs != .host && spec.resources.usesGPU
+        case .gpuDriverMismatch, .gpuDriverAwaited: spec.resources.usesGPU
         case .peerClosed, .peerRankPortsClosed, .gpuLost, .gpuDriverFailing, .gpuBusy: false
         // Programs that only render or monitor need no `/dev/nvidia-uvm`.
         case .gpuUVMMissing: false

@@ -30,9 +30,12 @@ enum Adoption {
         allocation.claim.preemptionCount = record.preemptionCount(before: id.token)
         allocation.claim.resumeRank(of: record, row, table)
         // A container whose record was unreadable may hold more devices than its task requested.
+        let whole = container.devices.filter {
+            container.gpuMebibytes == 0 || $0.resource != ResourceCounts.gpu
+        }
         allocation.claim.spec.resources.counts =
             mutation.isOn(.forgetsInheritedCounts)
-            ? ResourceCounts() : record.spec.resources.counts.covering(container.devices)
+            ? ResourceCounts() : record.spec.resources.counts.covering(whole)
         switch container.state {
         case .started where allocation.endCause != .forfeited:
             self = Adoption.resuming(allocation, age: container.age, row, record, context)

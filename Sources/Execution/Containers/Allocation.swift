@@ -15,7 +15,7 @@ package struct Claim: Sendable {
     package var preemptionCount: UInt32 = 0
     /// The preemptions whose victims must exit before this claim's container is created.
     package var preemptions: [Preemption] = []
-    /// The `shortName` of each GPU on which the task's array keeps failing.
+    /// The `shortName` of each GPU on which the task's array keeps failing, or that is kept for another task.
     package var avoidedGPUs: Set<String> = []
     /// The rank's coordination state; `nil` without `--nodes`.
     package var rank: RankDuty?
@@ -100,6 +100,12 @@ package struct Allocation: Sendable {
     package var id: ContainerID { claim.id }
     /// The task spec from which the container is created.
     package var spec: TaskSpec { claim.spec }
+
+    /// The container's GPUs, and their use so far.
+    package var gpuUsage: GPUUsage? { gpus.usage }
+
+    /// What the task counts as in its submitter's share.
+    package var charge: Resources { spec.resources.charged(onCard: gpus.usage?.cardMebibytes) }
 
     /// Whether the container must end when the node's lease does.
     package var isLeaseBound: Bool { spec.onPartition == .rerun }
@@ -231,7 +237,8 @@ extension Allocation {
         followsTimeLimit = container.followsTimeLimit
         started = row.started
         start = row.reason.start
-        (usage, gpus) = (container.usage, GPUMeter(container.devices))
+        usage = container.usage
+        gpus = GPUMeter(container.devices, card: row.reason.gpus?.cardMebibytes)
         ended = container.ended
         if !row.phase.isTerminal { note = row.reason.text }
         // Record that the daemon's restart closed stdin: the program sees EOF, and may succeed on

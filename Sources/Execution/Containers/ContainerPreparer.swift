@@ -240,10 +240,12 @@ struct ContainerPreparer: Sendable {
     {
         guard
             !devices.assign(
-                allocation.spec.resources.counts, to: allocation.id,
+                allocation.spec.resources, to: allocation.id,
                 avoiding: allocation.claim.avoidedGPUs)
         else {
-            allocation.gpus = GPUMeter(devices.devices(of: allocation.id))
+            allocation.gpus = GPUMeter(
+                devices.devices(of: allocation.id),
+                card: devices.readings(of: allocation.id).first?.sharedMebibytes)
             return nil
         }
         let ending = AttemptReport(allocation, context)

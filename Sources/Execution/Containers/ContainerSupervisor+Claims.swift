@@ -34,6 +34,13 @@ extension ContainerSupervisor {
     /// The node's devices.
     package var devices: DevicePool { preparer.devices }
 
+    /// What the claims need that get their GPUs only once their victims have ended.
+    package var unassignedGPUs: [Resources] {
+        allocations.values.filter {
+            $0.phase == .creating && $0.spec.resources.usesGPU && $0.gpus.usage == nil
+        }.map(\.spec.resources)
+    }
+
     /// The allocation of a claim that this node holds.
     subscript(id: ContainerID) -> Allocation? { allocations[id] }
 

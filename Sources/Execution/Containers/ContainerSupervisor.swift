@@ -142,18 +142,18 @@ package struct ContainerSupervisor: Sendable {
     /// Updates the offered devices, and returns the claims that need devices and still await their
     /// inputs or roster; their waits for inputs are canceled.
     package mutating func devicesChanged(_ offer: DeviceOffer) -> [ContainerID] {
-        preparer.devicesChanged(offer, users: claims { !$0.spec.resources.counts.isEmpty })
+        preparer.devicesChanged(offer, users: claims { $0.spec.resources.hasNamedResource })
             + claims {
                 $0.awaitsRoster && $0.phase == .creating && !$0.spec.resources.counts.isEmpty
             }
     }
 
-    /// Records new GPU readings.
-    package mutating func gpusRead(_ readings: [GPUReading], at now: Instant) {
-        preparer.devices.read(readings, mutation: mutation, at: now)
-        for id in claims(where: { $0.phase == .running && $0.gpus.usage != nil }) {
-            let own = devices.devices(of: id)
-            allocations[id]?.gpus.add(readings.filter { own.contains($0.device) })
+    /// Records new GPU readings, and warns the tasks on a GPU on which a part is exceeded.
+    package mutating func gpusRead(_ readings: [GPUReading], at now: Instant) -> [Action] {
+        preparer.devices.read(readings, at: now)
+        return claims { $0.phase == .running && $0.gpus.usage != nil }.flatMap { [devices] id in
+            let warnings = allocations[id]?.gpus.add(devices.readings(of: id), of: id.task) ?? []
+            return warnings.map { Action.container(id, .warn($0)) }
         }
     }
 

@@ -194,7 +194,9 @@ package struct TaskQueries: Sendable {
         case nil: return [.drop("malformed payload")]
         case .query(let sent)?:
             var gpus = features >= .release5 ? supervisor.devices.gpus : []
-            for index in gpus.indices where features < .release7 { gpus[index].idleSeconds = 0 }
+            for index in gpus.indices where features < .release7 {
+                (gpus[index].idleSeconds, gpus[index].parts) = (0, [])
+            }
             return [.send(use: .answer(use.ownUse(supervisor, at: now), sent: sent), to: peer)]
                 + (gpus.isEmpty
                     ? [] : [.send(use: .gpus(gpus, sent: sent), to: peer, via: .stream)])

@@ -13,7 +13,7 @@ enum UseMessage: Equatable {
     case history(MeasureID, TimeSeries<Resources>)
     /// GPU readings, sent with `answer` to peers with `FeatureLevel.release5`.
     ///
-    /// Only peers with `FeatureLevel.release7` can read the form that has idle times.
+    /// Only peers with `FeatureLevel.release7` can read the forms with idle times or parts.
     case gpus([GPUReading], sent: Instant)
 }
 
@@ -28,11 +28,19 @@ extension UseMessage: WireCodable {
             writer.signed(sent.nanoseconds)
             if let use { Self.write(use, into: &writer) }
         case .gpus(let readings, let sent):
-            let hasIdleTimes = readings.contains { $0.idleSeconds > 0 }
-            writer.byte(hasIdleTimes ? 7 : 6)
+            let form = Self.form(of: readings)
+            writer.byte(form)
             writer.signed(sent.nanoseconds)
             writer.list(readings) { $1.encode(into: &$0) }
-            for reading in readings where hasIdleTimes { writer.varint(reading.idleSeconds) }
+            for reading in readings where form > 6 { writer.varint(reading.idleSeconds) }
+            for reading in readings where form > 7 {
+                writer.list(reading.parts) { writer, part in
+                    part.task.encode(into: &writer)
+                    writer.varint(UInt64(part.mebibytes))
+                    writer.bool(part.usedMebibytes != nil)
+                    if let used = part.usedMebibytes { writer.varint(UInt64(used)) }
+                }
+            }
         case .historyQuery(let id, let query):
             writer.byte(4)
             writer.varint(id.value)
@@ -70,20 +78,31 @@ extension UseMessage: WireCodable {
                 series.samples.append(.init(time: time, value: try Self.readUse(&reader)))
             }
             self = .history(id, series)
-        case 6:
-            let sent = Instant(nanoseconds: try reader.signed())
-            self = .gpus(
-                try reader.list(max: GPUReading.countMax, GPUReading.init(from:)), sent: sent)
-        case 7:
+        case let form where (6...8).contains(form):
             let sent = Instant(nanoseconds: try reader.signed())
             var readings = try reader.list(max: GPUReading.countMax, GPUReading.init(from:))
-            for index in readings.indices {
+            for index in readings.indices where form > 6 {
                 readings[index].idleSeconds = UInt64(try reader.varint32())
             }
-            guard readings.contains(where: { $0.idleSeconds > 0 }) else { throw .notCanonical }
+            for index in readings.indices where form > 7 {
+                readings[index].parts = try reader.list(max: GPUReading.partsMax, Self.readPart)
+            }
+            guard form == Self.form(of: readings) else { throw .notCanonical }
             self = .gpus(readings, sent: sent)
         default: throw .malformed
         }
+    }
+
+    /// The first byte of a message with readings: 6, or 7 with idle times, or 8 with parts too.
+    private static func form(of readings: [GPUReading]) -> UInt8 {
+        if readings.contains(where: { !$0.parts.isEmpty }) { return 8 }
+        return readings.contains { $0.idleSeconds > 0 } ? 7 : 6
+    }
+
+    private static func readPart(_ reader: inout ByteReader) throws(CodecError) -> GPUReading.Part {
+        let (task, mebibytes) = (try TaskID(from: &reader), try reader.varint32())
+        let used = try reader.bool() ? try reader.varint32() : nil
+        return GPUReading.Part(task: task, mebibytes: mebibytes, usedMebibytes: used)
     }
 
     private static func write(_ use: Resources, into writer: inout ByteWriter) {

@@ -22,6 +22,10 @@ package struct NodeMetadata: Hashable, Sendable {
     package var drain: NodeDrain?
     /// The node's abilities and problems; `nil` before `FeatureLevel.release3`.
     package var report: NodeReport?
+    /// The different sizes of the node's GPUs that take parts, in MiB, rising.
+    package var gpuSizes: [UInt32] = [] {
+        didSet { capacity.offerPart(upTo: gpuSizes.last ?? 0) }
+    }
 
     /// The maximum size of encoded metadata, in bytes; it must fit in one datagram together with
     /// the signatures.
@@ -97,6 +101,7 @@ extension NodeMetadata: WireCodable {
                 fields.field(20) { MachineFault.encode(report.faults, into: &$0) }
             }
         }
+        if !gpuSizes.isEmpty { fields.field(21) { $0.list(gpuSizes) { $0.varint(UInt64($1)) } } }
         writer.blob(fields.bytes)
     }
 
@@ -105,6 +110,7 @@ extension NodeMetadata: WireCodable {
         self.init(
             name: "", version: "", capacity: .zero, labels: [], isEligible: false)
         var fields = ByteReader(try reader.blob(max: NodeMetadata.sizeBytesMax))
+        var sizes: [UInt32] = []
         _ = try fields.fields { (tag, content) throws(CodecError) in
             switch tag {
             case 1: name = try content.string(max: NodeMetadata.nameSizeBytesMax)
@@ -146,10 +152,16 @@ extension NodeMetadata: WireCodable {
             case 20:
                 let faults = try MachineFault.list(from: &content)
                 report?.faults = faults
+            case 21:
+                sizes = try content.list(max: [GPUReading].sizesMax) {
+                    (reader) throws(CodecError) in try reader.varint32()
+                }
             default:
                 return false
             }
             return true
         }
+        gpuSizes = sizes.sorted()
+        capacity.offerPart(upTo: gpuSizes.last ?? 0)
     }
 }

@@ -23,6 +23,8 @@ package enum ContainerCommand: Hashable, Sendable {
     case holdSessions
     /// Give a new time limit to the timer inside the container; `nil` for none.
     case setTimeLimit(Duration?)
+    /// Add a line to a running program's standard error.
+    indirect case warn(String)
     /// Delete an ended program's changes to its root file system, but keep its exit status on disk.
     /// Idempotent.
     case removeLayer
@@ -180,6 +182,8 @@ package struct AdoptedContainer: Hashable, Sendable {
     package var endCause: EndCause?
     /// The devices that the container was created with.
     package var devices: [Device] = []
+    /// The container's part of its GPU, in MiB; 0 if it has its devices to itself.
+    package var gpuMebibytes: UInt32 = 0
     /// When the container was last thawed, by this machine's clock.
     package var resumed: WallTime?
     /// Whether the timer inside the container follows `setTimeLimit`; not if it is from 0.6.0.

@@ -1,4 +1,4 @@
-/// A device of a node, which one task at a time may use.
+/// A device of a node, which one task at a time may use, unless tasks have parts of it.
 package struct Device: Hashable, Comparable, Sendable {
     /// The named resource that the device provides, such as `gpu`.
     package var resource: String

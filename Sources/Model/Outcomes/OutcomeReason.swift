@@ -56,13 +56,21 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
         if outputs.isFromRow { add("r") }
         if let members = outputs.failedMembers { add("m" + members.text) }
         if let error = outputs.failure { add("e" + Self.plain(error, Self.failureSizeBytesMax)) }
+        // Limits and usage count a part by its card's size, so the text gives way to that.
+        var gpuField = gpus.map { "g" + $0.field }
+        if let field = gpuField, gpus?.cardMebibytes != nil,
+            fields.count + field.utf8.count < Self.sizeBytesMax
+        {
+            add(field)
+            gpuField = nil
+        }
         let head = Self.plain(text, Self.sizeBytesMax - fields.count).utf8
         // Reserve three bytes per remark for its cause: a NUL and two letters.
         let remarks = outputs.remarks.prefix(
             max(Self.sizeBytesMax - head.count - fields.count, 0) / 3)
         var reserved = 3 * remarks.count
         func room() -> Int { Self.sizeBytesMax - head.count - fields.count - reserved }
-        if let field = gpus?.field, field.utf8.count + 2 <= room() { add("g" + field) }
+        if let gpuField, gpuField.utf8.count < room() { add(gpuField) }
         for case (let key, let notice?) in [("o", outputs.overwritten), ("n", outputs.inputNotice)]
         {
             let kept = Self.plain(notice, room() - 2)
@@ -144,10 +152,11 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
         }
     }
 
-    /// Returns a reason for a lost attempt, with the message `text`; only `start` and `rankZero`
-    /// are copied from `self`.
+    /// Returns a reason for a lost attempt, with the message `text`; only `start`, `rankZero` and
+    /// a card of known size are copied from `self`.
     package func lost(_ text: String) -> OutcomeReason {
-        OutcomeReason(text, start: start, rankZero: rankZero)
+        OutcomeReason(
+            text, start: start, rankZero: rankZero, gpus: gpus?.cardMebibytes == nil ? nil : gpus)
     }
 
     private var fields: [ArraySlice<UInt8>] { bytes.drop { $0 != 0 }.split(separator: 0) }

@@ -32,9 +32,11 @@ package enum LimitKind: UInt8, CaseIterable, Sendable {
     }
 
     /// The amount of this kind in `resources`; 0 if the kind is no resource.
+    ///
+    /// Parts of GPUs are rounded up together.
     package func amount(in resources: Resources) -> UInt64 {
         switch self {
-        case .gpus: UInt64(resources.counts[ResourceCounts.gpu])
+        case .gpus: max(UInt64(resources.gpuAmount.rounded(.up)), resources.usesGPU ? 1 : 0)
         case .cpus: UInt64(resources.cpuMillis)
         case .memory: resources.memoryBytes
         case .tasks, .timeout, .defaultTimeout: 0

@@ -192,6 +192,7 @@ package struct TaskSpec: Hashable, Sendable {
         .optional(137, \.firstSince, .codable),
         .optional(138, \.parallelCeiling, .varint32),
         .optional(139, \.notify, .codable),
+        .value(140, \.resources.gpuMebibytes, .varint32, unless: { $0 == 0 }),
         .optional(141, \.accountName, .text(max: submitterSizeBytesMax)),
     ]
 

@@ -16,14 +16,14 @@ package enum IdleGPUs {
         guard !idle.isEmpty else { return [:] }
         let waiters = Set(
             table.openTasks.compactMap(table.record).filter {
-                $0.spec.resources.counts[ResourceCounts.gpu] > 0 && dispatcher.wouldClaim($0)
+                $0.spec.resources.usesGPU && dispatcher.wouldClaim($0)
             }.map(\.spec.submitter))
         var holders: [TaskID: Duration] = [:]
         for reading in idle {
-            guard let record = reading.holder.flatMap(table.record),
-                waiters.contains(where: { $0 != record.spec.submitter })
-            else { continue }
-            holders[record.listedID] = .seconds(reading.idleSeconds)
+            for record in reading.holders.compactMap(table.record)
+            where waiters.contains(where: { $0 != record.spec.submitter }) {
+                holders[record.listedID] = .seconds(reading.idleSeconds)
+            }
         }
         return holders
     }

@@ -264,6 +264,15 @@ struct PlacementReport {
         return member.faults.first { $0.kind == .gpuBusy }
     }
 
+    /// The task's part of a GPU, without its other resources.
+    private var part: Resources {
+        var part = Resources.zero
+        part.gpuMebibytes = record.spec.resources.gpuMebibytes
+        return part
+    }
+
+    private var partText: String { Resources.gpuText(part.gpuMebibytes) }
+
     private func reservedShortage(on member: NodeStatus) -> String? {
         let free = member.capacity.left(after: member.reserved)
         if let name = record.spec.resources.counts.entries.first(where: {
@@ -272,9 +281,14 @@ struct PlacementReport {
             return "the node has no room: its tasks hold \(member.reserved.counts[name]) of its "
                 + "\(member.capacity.counts[name]) \(name)"
         }
-        let demand = record.demand(on: member.id, membership)
+        if let load = membership.member(member.id).map(scheduler.holders.load),
+            !load.leavesRoom(for: part)
+        {
+            return "the node has no room: its tasks leave no GPU with \(partText) free"
+        }
+        let demand = record.demand(on: member.id, membership).withoutPart
         guard !demand.fits(within: free) else { return nil }
-        if record.spec.resources.fits(within: free) {
+        if record.spec.resources.withoutPart.fits(within: free) {
             return
                 "the node has no room for the \(demand.memoryBytes >> 20) MiB that the task used "
                 + "before it gave way"
@@ -302,6 +316,11 @@ struct PlacementReport {
         if stealer.hasRoom(for: record.spec.resources) { return nil }
         if ownTroubles.contains(.memoryLow) {
             return "the node \(NodeTrouble.memoryLow.predicate())"
+        }
+        if !stealer.isBackingOff, !stealer.hasRoom(for: part), stealer.pressure?.isDiskFull != true
+        {
+            return "the node has no room: no GPU has \(partText) free, counting what tasks and "
+                + "other programs use ('client nodes --gpus')"
         }
         if stealer.isBackingOff {
             return "the node could not create a container, and will try again within a minute"

@@ -59,7 +59,7 @@ struct RoomReport {
     var waitForVictims: WaitReason? {
         guard record.state == .claimed, let node = record.latestAttempt?.node,
             let member = membership.member(node),
-            !holders[node].resources.fits(within: member.metadata.capacity),
+            !holders.load(of: member).admits(.zero),
             holders.tasks(of: node).contains(where: {
                 $0 != record.id && table.record($0)?.spec.isPreemptible == true
             })
@@ -79,10 +79,10 @@ struct RoomReport {
         guard let other = kept(on: node).flatMap(table.record), other.id != owner,
             other.state == .queued, !QueueKey(record.spec).isPut(before: QueueKey(other.spec)),
             record.spec.priority <= max(other.spec.priority, level(on: node)),
-            let capacity = membership.member(node)?.metadata.capacity
+            var load = membership.member(node).map(holders.load)
         else { return nil }
-        let needed = holders[node].resources + other.spec.resources
-        return record.spec.resources.fits(within: capacity.left(after: needed)) ? nil : other
+        load.add(other.spec.resources)
+        return load.leavesRoom(for: record.spec.resources) ? nil : other
     }
 
     private func backfillTimeout(behind other: TaskRecord) -> String {

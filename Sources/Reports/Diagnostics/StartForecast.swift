@@ -20,7 +20,8 @@ struct StartForecast {
     /// A task on one node.
     private struct Tenant {
         let node: Int
-        let resources: Resources
+        var resources: Resources
+        var card: NodeLoad.Card?
         let submitter: String
         /// The time until it ends; `nil` if it has no time limit.
         let end: Duration?
@@ -55,7 +56,9 @@ struct StartForecast {
         for (index, member) in nodes.enumerated() {
             for record in keepers.held(by: member.id) {
                 let age = max(record.latestAttempt?.started.map { wall - $0 } ?? .zero, .zero)
-                tenants.append(Self.tenant(record.spec, on: index, startedAt: .zero - age))
+                var tenant = Self.tenant(record.spec, on: index, startedAt: .zero - age)
+                (tenant.resources, tenant.card) = (record.charge, record.sharedCard)
+                tenants.append(tenant)
             }
         }
         let key = QueueKey(target.spec)
@@ -144,7 +147,15 @@ struct StartForecast {
         let free = nodes(for: record.spec, beside: tenants)
         guard free.count == record.spec.rankCount else { return false }
         let spec = record.queuedChunk(0)?.spec ?? record.spec
-        tenants += free.map { Self.tenant(spec, on: $0, startedAt: time) }
+        for node in free {
+            var tenant = Self.tenant(spec, on: node, startedAt: time)
+            if spec.resources.gpuMebibytes > 0 {
+                var load = loads(with: tenants)[node]
+                tenant.card = load.add(spec.resources)
+                tenant.resources = spec.resources.charged(among: nodes[node].metadata.gpuSizes)
+            }
+            tenants.append(tenant)
+        }
         return true
     }
 
@@ -155,12 +166,17 @@ struct StartForecast {
 
     /// The first nodes with room for a task, up to its number of ranks.
     private func nodes(for spec: TaskSpec, beside tenants: [Tenant]) -> [Int] {
-        var taken = [Resources](repeating: spec.resources, count: nodes.count)
-        for tenant in tenants { taken[tenant.node] = taken[tenant.node] + tenant.resources }
+        let loads = loads(with: tenants)
         let free = nodes.indices.lazy.filter {
-            taken[$0].fits(within: nodes[$0].metadata.capacity) && nodes[$0].mayStart(spec)
+            loads[$0].admits(spec.resources) && nodes[$0].mayStart(spec)
         }
         return Array(free.prefix(spec.rankCount))
+    }
+
+    private func loads(with tenants: [Tenant]) -> [NodeLoad] {
+        var loads = nodes.map { NodeLoad(on: $0.metadata) }
+        for tenant in tenants { loads[tenant.node].add(tenant.resources, on: tenant.card) }
+        return loads
     }
 
     private static func tenant(_ spec: TaskSpec, on node: Int, startedAt start: Duration) -> Tenant

@@ -18,6 +18,12 @@ package enum StatusReport {
         let leader = lock.leader
         return membership.members.map { member in
             let usage = holders[member.id]
+            // A shared GPU counts as taken.
+            var reserved = usage.resources.withoutPart
+            if usage.resources.gpuMebibytes > 0 {
+                let shared = UInt32(clamping: holders.load(of: member).sharedCardCount)
+                reserved.counts = reserved.counts + ResourceCounts([ResourceCounts.gpu: shared])
+            }
             let troubles =
                 member.id == membership.id
                 ? ownTroubles : NodeTrouble.advertised(by: member.metadata)
@@ -36,7 +42,7 @@ package enum StatusReport {
                 // The lock still names a dead leader until a new one is elected.
                 isLeader: leader == member.id && member.state.isInReach,
                 runningCount: usage.count, capacity: member.metadata.capacity,
-                reserved: usage.resources, incarnation: member.incarnation,
+                reserved: reserved, incarnation: member.incarnation,
                 version: member.metadata.release, labels: member.metadata.labels,
                 allowsOutbound: offers?.outbound, enforcesLimits: offers?.limits,
                 eviction: membership.evictionStatus(of: member.id),

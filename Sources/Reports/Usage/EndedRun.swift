@@ -8,8 +8,11 @@ struct Reservation: Hashable, Sendable {
 }
 
 extension Reservation {
-    init(_ spec: TaskSpec) {
-        self.init(resources: spec.resources, unnamedLimits: spec.unnamedLimits)
+    /// `card` is the size of the attempt's GPU, in MiB.
+    init(_ spec: TaskSpec, card: UInt32?) {
+        var resources = spec.resources.charged(onCard: card)
+        resources.gpuMebibytes = 0
+        self.init(resources: resources, unnamedLimits: spec.unnamedLimits)
     }
 }
 
@@ -28,7 +31,8 @@ extension EndedRun {
     /// `latestEnd` stands in for an end that was not recorded.
     init?(_ attempt: UsedAttempt, of spec: TaskSpec, memberCount: Int, latestEnd: WallTime? = nil) {
         guard let start = attempt.started, let end = attempt.ended ?? latestEnd else { return nil }
-        self.init(reservation: Reservation(spec), start: start, end: max(end, start))
+        self.init(
+            reservation: Reservation(spec, card: attempt.card), start: start, end: max(end, start))
         usage = attempt.usage
         guard let outcome = attempt.outcome, attempt.ended != nil, spec.kind.standsForItself else {
             return

@@ -63,7 +63,7 @@ package struct UsageLedger: Sendable {
 
     /// Opens an attempt, or adds it to the totals if its row says that it has ended.
     package mutating func count(_ id: ContainerID, _ spec: TaskSpec, _ row: AttemptRow) {
-        guard row.phase.isTerminal else { return begin(id, spec, at: row.started) }
+        guard row.phase.isTerminal else { return begin(id, spec, row.reason.gpus, at: row.started) }
         guard open.removeValue(forKey: id) != nil else { return }
         if !mutation.isOn(.countsAttemptsAgain) { dirty.insert(.open(id)) }
         let members = spec.chunk?.indices.count ?? 1
@@ -72,9 +72,15 @@ package struct UsageLedger: Sendable {
     }
 
     /// Opens an attempt that has not ended, unless it is open; `start` is `nil` until it runs.
-    package mutating func begin(_ id: ContainerID, _ spec: TaskSpec, at start: WallTime?) {
-        if open[id] == nil {
-            open[id] = OpenRun(submitter: spec.submitter ?? "", reservation: Reservation(spec))
+    package mutating func begin(
+        _ id: ContainerID, _ spec: TaskSpec, _ gpus: GPUUsage?, at start: WallTime?
+    ) {
+        let reservation = Reservation(spec, card: gpus?.cardMebibytes)
+        // A part that preempts other tasks gets its card after its claim.
+        if open[id].map({
+            $0.start == nil && $0.reservation.resources.gpuShare != reservation.resources.gpuShare
+        }) ?? true {
+            open[id] = OpenRun(submitter: spec.submitter ?? "", reservation: reservation)
             dirty.insert(.open(id))
         }
         guard let start, open[id]?.start == nil else { return }

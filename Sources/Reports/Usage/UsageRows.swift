@@ -128,7 +128,10 @@ extension OpenRun: WireCodable {
         writer.varint(UInt64(reservation.resources.cpuMillis))
         writer.varint(reservation.resources.memoryBytes)
         writer.byte(reservation.unnamedLimits.rawValue)
-        writer.optional(reservation.resources.counts.isEmpty ? nil : reservation.resources.counts)
+        let (counts, share) = (reservation.resources.counts, reservation.resources.gpuShare)
+        writer.byte((counts.isEmpty ? 0 : 1) | (share == 0 ? 0 : 2))
+        if !counts.isEmpty { counts.encode(into: &writer) }
+        if share > 0 { writer.varint(UInt64(share)) }
         for time in [start, seen] { writer.optional(time) }
     }
 
@@ -137,10 +140,11 @@ extension OpenRun: WireCodable {
         var resources = Resources(
             cpuMillis: try reader.varint32(), memoryBytes: try reader.varint())
         let unnamed = UnnamedLimits(rawValue: try reader.byte())
-        if let counts: ResourceCounts = try reader.optional() {
-            guard !counts.isEmpty else { throw .notCanonical }
-            resources.counts = counts
-        }
+        let present = try reader.byte()
+        if present & 1 != 0 { resources.counts = try ResourceCounts(from: &reader) }
+        if present & 2 != 0 { resources.gpuShare = try reader.varint32() }
+        guard present == (resources.counts.isEmpty ? 0 : 1) | (resources.gpuShare == 0 ? 0 : 2)
+        else { throw .notCanonical }
         self.init(
             submitter: submitter,
             reservation: Reservation(resources: resources, unnamedLimits: unnamed))

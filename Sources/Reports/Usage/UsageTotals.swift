@@ -94,7 +94,7 @@ package struct UsageTotals: Hashable, Sendable {
             let whole = UsagePeriod().seconds(from: start, to: end)
             let seconds = period.seconds(from: start, to: end)
             add(
-                Reservation(spec), attempt.usage, seconds: seconds,
+                Reservation(spec, card: attempt.card), attempt.usage, seconds: seconds,
                 share: whole > 0 ? seconds / whole : 1)
             if attempt.ended == nil, attempt.hasEnded || takenOver != nil { estimatedAttempts += 1 }
         }
@@ -164,6 +164,8 @@ package struct UsageTotals: Hashable, Sendable {
         for entry in reserved.counts.entries {
             resourceSeconds[entry.name, default: 0] += Double(entry.count) * seconds
         }
+        guard reserved.gpuShare > 0 else { return }
+        resourceSeconds[ResourceCounts.gpu, default: 0] += reserved.gpuAmount * seconds
     }
 }
 
@@ -179,6 +181,8 @@ struct UsedAttempt {
     let ended: WallTime?
     let hasEnded: Bool
     let usage: ResourceUsage?
+    /// The size of the attempt's GPU, in MiB.
+    let card: UInt32?
 
     var number: UInt32 { count.used }
 
@@ -188,6 +192,7 @@ struct UsedAttempt {
             .map { TaskOutcome(kind: $0, reason: row.reason) }
         (started, ended, usage) = (row.started, row.ended, row.usage)
         hasEnded = row.phase.isTerminal
+        card = row.reason.gpus?.cardMebibytes
     }
 
     init(_ result: ChunkResult) {
@@ -195,5 +200,6 @@ struct UsedAttempt {
         outcome = result.outcome
         (started, ended, usage) = (result.started, result.ended, result.usage)
         hasEnded = true
+        card = result.outcome.reason.gpus?.cardMebibytes
     }
 }

@@ -35,7 +35,7 @@ enum LauncherDefaults {
                 return value(of: mpiOptions, in: rest).flatMap { Int($0) } ?? cores
             case "torchrun", "torch.distributed.run":
                 guard let count = value(of: torchOptions, in: rest) else { return 1 }
-                let gpus = Int(spec.resources.counts[ResourceCounts.gpu])
+                let gpus = Int(LimitKind.gpus.amount(in: spec.resources))
                 return Int(count) ?? (gpus > 0 && count != "cpu" ? gpus : cores)
             default: continue
             }

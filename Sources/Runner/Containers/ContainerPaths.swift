@@ -150,7 +150,7 @@ struct ContainerPaths: Sendable {
         for directory in [rootfs, layer, log] { try Files.makeDirectory(directory, mode: 0o755) }
     }
 
-    /// Adds lines to the standard error of a program that has not started yet, or has ended.
+    /// Adds lines to the standard error of a program; conmon appends to the same file.
     func addToLog(_ lines: [String]) {
         let time = Date().ISO8601Format().dropLast() + ".000000000+00:00"
         let text = lines.map { "\(time) stderr F magpie: \($0)\n" }.joined()

@@ -25,9 +25,12 @@ struct ContainerPlanner {
         let mapped = try rootMapping.apply(to: wanted, paths, &notes)
         let settled = try bundles.confined(try bundles.settleRoot(of: mapped))
         var spec = try images.resolve(settled, paths, &notes)
-        var edits = try devices.claim(chosen, for: paths, usesHost: bundles.usesHost(spec))
+        let part = spec.resources.gpuMebibytes
+        var edits = try devices.claim(
+            chosen, part: part, for: paths, usesHost: bundles.usesHost(spec))
         if spec.ranks != nil { edits.addFabric() }
         spec.environment = edits.environment(between: spec.environment, and: wanted.environment)
+        spec.environment += GPUPartDefaults.settings(for: part, beside: spec.environment)
         Rank(spec)?.describe(in: &spec, below: wanted.environment, &notes)
         if spec.options.hostname == ContainerOptions.nodeHostname {
             spec.options.hostname = bundles.configuration.nodeName

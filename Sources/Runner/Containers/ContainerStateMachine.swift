@@ -114,7 +114,7 @@ struct ContainerStateMachine {
         case .create: false
         case .start: made != nil && !isRunning
         case .kill: made != nil
-        case .pause, .resume, .holdSessions: isRunning
+        case .pause, .resume, .holdSessions, .warn: isRunning
         case .signal, .stop, .noteEnd, .setTimeLimit: !isOver
         case .remove, .removeLayer, .removeLog: true
         }

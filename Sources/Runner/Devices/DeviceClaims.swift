@@ -1,5 +1,8 @@
 import Foundation
-import Model
+package import Model
+
+/// For each device, the PIDs in each container that holds it.
+package typealias DeviceUsers = [Device: [ContainerID: [Int32]]]
 
 /// Tracks which container holds which devices, and checks that a holder's processes are gone.
 ///
@@ -20,20 +23,22 @@ final class DeviceClaims: @unchecked Sendable {
 
     var inventory: DeviceInventory { lock.withLock { current } }
 
-    /// For each device, the PIDs in the container that holds it.
-    var users: [Device: [pid_t]] {
+    var users: DeviceUsers {
         lock.withLock { records.mapValues { $0.devices(in: current) } }.reduce(into: [:]) {
             users, held in
             let processes = runtime.processes.all(
                 of: ContainerPaths(held.key, runtime.configuration))
-            for device in held.value { users[device, default: []] += processes }
+            for device in held.value { users[device, default: [:]][held.key] = processes }
         }
     }
 
     /// Assigns a container the devices that the core chose, and returns their CDI edits.
     ///
+    /// With a `part`, in MiB, the container shares its GPU with others that have one.
+    ///
     /// - Throws: `EarlyEnd` when the node cannot provide them now; the task is not at fault.
-    func claim(_ devices: [Device], for paths: ContainerPaths, usesHost: Bool) throws -> DeviceEdits
+    func claim(_ devices: [Device], part: UInt32, for paths: ContainerPaths, usesHost: Bool) throws
+        -> DeviceEdits
     {
         guard !devices.isEmpty else { return DeviceEdits() }
         lock.lock()
@@ -50,7 +55,11 @@ final class DeviceClaims: @unchecked Sendable {
             throw EarlyEnd(.declined(error.description))
         }
         for (id, other) in records {
-            guard let device = other.devices(in: current).first(where: devices.contains),
+            let sharesGPU = part > 0 && other.gpuMebibytes != nil
+            let common = other.devices(in: current).filter(devices.contains)
+            guard
+                let device = common.first(where: { !sharesGPU || $0.resource != ResourceCounts.gpu }
+                ),
                 !isOver(id) || hasProcesses(ContainerPaths(id, runtime.configuration))
             else { continue }
             throw EarlyEnd(
@@ -58,7 +67,8 @@ final class DeviceClaims: @unchecked Sendable {
         }
         records[paths.id] = DeviceRecord(
             nodes: Set(entries.flatMap(\.exclusiveNodes)),
-            hasCleanup: edits.hooks.contains { $0.stage == "poststop" })
+            hasCleanup: edits.hooks.contains { $0.stage == "poststop" },
+            gpuMebibytes: part > 0 ? part : nil)
         return edits
     }
 
@@ -90,12 +100,13 @@ final class DeviceClaims: @unchecked Sendable {
         throw EarlyEnd(.declined("a hook of the device's CDI spec failed: \(cause)"))
     }
 
-    /// Adopts the devices that an earlier daemon gave a container; returns their current names.
-    func adopt(_ paths: ContainerPaths) -> [Device] {
-        guard let record = DeviceRecord.read(paths, inventory) else { return [] }
+    /// Adopts the devices that an earlier daemon gave a container; returns their current names, and
+    /// the container's part of its GPU.
+    func adopt(_ paths: ContainerPaths) -> (devices: [Device], part: UInt32) {
+        guard let record = DeviceRecord.read(paths, inventory) else { return ([], 0) }
         lock.withLock { records[paths.id] = record }
         if isOver(paths.id) { clean(paths) }
-        return record.devices(in: inventory)
+        return (record.devices(in: inventory), record.gpuMebibytes ?? 0)
     }
 
     /// Runs the `poststop` hooks now, before the next task gets the devices.

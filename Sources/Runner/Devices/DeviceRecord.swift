@@ -4,7 +4,7 @@ import Model
 
 /// Which devices a container has; written into its bundle before any process of it exists.
 struct DeviceRecord: Codable, Sendable {
-    /// The identities of the device nodes that this container holds exclusively.
+    /// The identities of the device nodes that this container holds.
     ///
     /// Device names would not be stable: a regenerated CDI spec may rename or swap GPUs.
     var nodes: Set<String>
@@ -12,6 +12,8 @@ struct DeviceRecord: Codable, Sendable {
     var groups: [UInt32] = []
     /// Whether a hook must run before the next task gets the devices.
     var hasCleanup = false
+    /// The container's part of its GPU, in MiB; `nil` if it shares no device.
+    var gpuMebibytes: UInt32?
 
     /// Writes the record atomically.
     func write(to paths: ContainerPaths) throws(RunnerError) {
@@ -28,7 +30,7 @@ struct DeviceRecord: Codable, Sendable {
             ?? DeviceRecord(nodes: Set(inventory.offered.flatMap(\.nodes)), hasCleanup: true)
     }
 
-    /// The devices in `inventory` that this container holds exclusively.
+    /// The devices in `inventory` that this container holds.
     func devices(in inventory: DeviceInventory) -> [Device] {
         inventory.offered.filter { !$0.nodes.isDisjoint(with: nodes) }.map(\.device)
     }

@@ -27,7 +27,7 @@ extension Doctor {
         """
 
     /// The timeout for the doctor's test container.
-    private static let trialTimeMax: Duration = .seconds(90)
+    static let trialTimeMax: Duration = .seconds(90)
 
     /// Runs a container in a child process, which may have to enter a user namespace first.
     ///

@@ -4,12 +4,15 @@ import Model
 struct LimitAllowance: Sendable {
     fileprivate var cpuMillis: UInt64
     fileprivate var memoryBytes: UInt64
+    /// In units of `Resources.gpuShare`.
     fileprivate var gpus: UInt64
+
+    fileprivate static let wholeGPU = UInt64(Resources.wholeGPU)
 
     /// Whether a task with these resources stays within the allowance.
     func admits(_ resources: Resources) -> Bool {
         resources.cpuMillis <= cpuMillis && resources.memoryBytes <= memoryBytes
-            && resources.counts[ResourceCounts.gpu] <= gpus
+            && Self.gpus(in: resources) <= gpus
     }
 
     /// The part of a node's room that the submitter may use.
@@ -17,7 +20,9 @@ struct LimitAllowance: Sendable {
         var room = room
         room.cpuMillis = min(room.cpuMillis, UInt32(clamping: cpuMillis))
         room.memoryBytes = min(room.memoryBytes, memoryBytes)
-        if room.counts[ResourceCounts.gpu] > gpus { room.counts[ResourceCounts.gpu] = UInt32(gpus) }
+        let whole = UInt32(clamping: gpus / Self.wholeGPU)
+        if room.counts[ResourceCounts.gpu] > whole { room.counts[ResourceCounts.gpu] = whole }
+        room.gpuShare = min(room.gpuShare, UInt32(clamping: gpus))
         return room
     }
 
@@ -25,7 +30,11 @@ struct LimitAllowance: Sendable {
     mutating func spend(_ resources: Resources) {
         cpuMillis -= min(cpuMillis, UInt64(resources.cpuMillis))
         memoryBytes -= min(memoryBytes, resources.memoryBytes)
-        gpus -= min(gpus, UInt64(resources.counts[ResourceCounts.gpu]))
+        gpus -= min(gpus, Self.gpus(in: resources))
+    }
+
+    private static func gpus(in resources: Resources) -> UInt64 {
+        UInt64(resources.counts[ResourceCounts.gpu]) * wholeGPU + UInt64(resources.gpuShare)
     }
 }
 
@@ -43,7 +52,8 @@ package struct LimitAllowances: Sendable {
         let gpus = limits.limit(.gpus, of: submitter)
         guard cpuMillis != nil || memoryBytes != nil || gpus != nil else { return nil }
         var allowance = LimitAllowance(
-            cpuMillis: cpuMillis ?? .max, memoryBytes: memoryBytes ?? .max, gpus: gpus ?? .max)
+            cpuMillis: cpuMillis ?? .max, memoryBytes: memoryBytes ?? .max,
+            gpus: gpus.map { min($0, UInt64(UInt32.max)) * LimitAllowance.wholeGPU } ?? .max)
         if let usage = used[submitter] { allowance.spend(usage.resources) }
         return allowance
     }

@@ -70,8 +70,11 @@ package struct LimitLedger: Sendable {
         guard limits.isInForce else { return [] }
         unfinished.update(task, record)
         if let record, let holder = record.countedHolder {
+            // A part counts as a whole GPU until its card is known.
+            let hasChanged = entries[task].map { $0.resources.gpuShare != record.charge.gpuShare }
+            let actions = hasChanged == true ? uncount(task) : []
             count(record, as: .held(by: holder))
-            return []
+            return actions
         }
         guard let entry = entries[task], !mutation.isOn(.limitsCountEndedTasks) else { return [] }
         let lag = policy.lag(at: ring.place(for: task))
@@ -139,7 +142,7 @@ package struct LimitLedger: Sendable {
         }
         let entry = Entry(
             submitter: record.spec.submitter ?? "",
-            resources: record.spec.total(record.spec.resources), basis: basis)
+            resources: record.spec.total(record.charge), basis: basis)
         entries[record.id] = entry
         tasksBySubmitter[entry.submitter, default: []].insert(record.id)
         allowances.add(entry.resources, to: entry.submitter)

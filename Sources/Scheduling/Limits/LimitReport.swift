@@ -12,6 +12,8 @@ package struct LimitStatus: Hashable, Sendable {
     package var own: Set<LimitKind> = []
     /// The submitter's current usage; all zero while no limit is set.
     package var used: [LimitKind: UInt64] = [:]
+    /// The GPUs in use, if parts are among them; `used` rounds this up.
+    package var gpuAmount: Double?
 }
 
 /// Reports submitters' limits, and the tasks that the limits hold back.
@@ -94,6 +96,7 @@ package struct LimitReport {
 
     private func status(of submitter: String, reserved: Resources) -> LimitStatus {
         var status = LimitStatus(submitter: submitter.isEmpty ? nil : submitter)
+        if reserved.gpuShare > 0 { status.gpuAmount = reserved.gpuAmount }
         for kind in LimitKind.allCases {
             status.limits[kind] = ledger.limits.limit(kind, of: submitter)
             if !kind.isTime {

@@ -87,7 +87,7 @@ struct PreemptionRules {
 
     /// The node's free capacity once all `allowed` victims have ended.
     func room(without allowed: [TaskID: Preemption.Ground]) -> Resources {
-        stealer.room(freeing: running(allowed).reduce(.zero) { $0 + $1.freed })
+        stealer.room(freeing: running(allowed))
     }
 
     private func running(_ allowed: [TaskID: Preemption.Ground]) -> [Victim] {
@@ -108,14 +108,14 @@ struct PreemptionRules {
         }
     }
 
-    /// The resources that tasks of queue `key` could free by preemption; `nil` if none.
+    /// The containers that tasks of queue `key` could preempt; `nil` if none.
     ///
     /// They may preempt tasks of lower priority, and tasks started in room kept for that queue.
-    func freeable(for key: QueueKey) -> Resources? {
+    func freeable(for key: QueueKey) -> [Victim]? {
         let lower = running.filter {
             $0.key.priority < key.priority || borrowers[$0.id.task]?.key == key
         }
-        return lower.isEmpty ? nil : lower.reduce(.zero) { $0 + $1.freed }
+        return lower.isEmpty ? nil : lower
     }
 
     /// Returns `victim` if `waiter` may preempt it, because the victim has a lower priority or
@@ -142,7 +142,7 @@ struct PreemptionRules {
                 !holders.exited.contains(task),
                 !running.contains(where: { $0.id.task == task && $0.isStopping })
             else { continue }
-            allocation.resources = allocation.resources + record.spec.resources
+            allocation.resources = allocation.resources + record.charge
             if record.state == .claimed { allocation.isWaiting = true }
         }
         return allocation

@@ -242,8 +242,7 @@ struct Preemptor: Sendable {
             else { continue }
             let patienceEnd = waiter.notBefore + timing.peerWait
             func hasRoom(_ peer: MemberInfo) -> Bool {
-                (rules.holders[peer.id].resources + spec.resources)
-                    .fits(within: peer.metadata.capacity)
+                rules.holders.load(of: peer).admits(spec.resources)
                     && peer.id != membership.id && peer.metadata.report?.keptRoom == nil
                     && peer.mayStart(spec)
             }

@@ -18,8 +18,8 @@ struct Victim {
         id = allocation.id
         chunk = allocation.spec.chunk
         key = QueueKey(allocation.spec)
-        reserved = allocation.spec.resources
-        freed = reserved + overuse
+        reserved = allocation.charge
+        freed = allocation.spec.resources + overuse
         runTime = allocation.started.map { now - $0 } ?? .zero
         isStopping = allocation.endCause != nil
     }
@@ -27,12 +27,13 @@ struct Victim {
 
 /// Picks the fewest victims that make room; ties go to the lowest priority, then the youngest.
 ///
-/// The greedy choice has no needless victims, and is optimal if only one resource is short.
+/// The greedy choice has no needless victims, and is optimal if only one resource is short. Parts
+/// of GPUs are tried in the order of ties, until those on one card suffice.
 struct VictimChoice {
     /// What the waiting task needs.
     let demand: Resources
-    /// The node's free capacity once `freed` is released.
-    let room: (_ freed: Resources) -> Resources
+    /// The node's free capacity once these victims have ended.
+    let room: ([Victim]) -> Resources
 
     /// Chooses which tasks to preempt to make room; `nil` if they cannot free enough.
     ///
@@ -44,25 +45,22 @@ struct VictimChoice {
             ($0.key.priority, $0.runTime, $1.id) < ($1.key.priority, $1.runTime, $0.id)
         }
         var chosen = victims.filter(\.isStopping)
-        var freed = chosen.reduce(.zero) { $0 + $1.freed }
-        guard demand.fits(within: room(rest.reduce(freed) { $0 + $1.freed })) else { return nil }
-        while !demand.fits(within: room(freed)) {
-            let lack = demand.left(after: room(freed))
+        guard demand.fits(within: room(chosen + rest)) else { return nil }
+        while !demand.fits(within: room(chosen)) {
+            let lack = demand.left(after: room(chosen))
             rest.removeAll { !isAllowed($0, chosen) }
             let lacks = rest.map { Self.weight(of: lack.left(after: $0.freed), in: lack) }
             guard let least = lacks.min(), let best = lacks.firstIndex(of: least) else {
                 return nil
             }
             chosen.append(rest.remove(at: best))
-            freed = chosen.reduce(.zero) { $0 + $1.freed }
         }
         for index in chosen.indices.reversed() {
-            let without = freed.left(after: chosen[index].freed)
-            guard demand.fits(within: room(without)) else { continue }
-            chosen.remove(at: index)
-            freed = without
+            var without = chosen
+            without.remove(at: index)
+            if demand.fits(within: room(without)) { chosen = without }
         }
-        invariant(demand.fits(within: room(freed)), "the victims leave too little room")
+        invariant(demand.fits(within: room(chosen)), "the victims leave too little room")
         invariant(Set(chosen.map(\.id)).count == chosen.count, "a victim is counted twice")
         return chosen
     }

@@ -37,6 +37,14 @@ package struct ClusterShares: Sendable {
         if usages.values[index].count == 0 { usages.remove(at: index) }
     }
 
+    /// Corrects what one of a submitter's tasks reserves.
+    mutating func replace(_ former: Resources, with resources: Resources, of key: QueueKey) {
+        usages[key.submitter]?.subtract(former)
+        usages[key.submitter]?.add(resources)
+        total.subtract(former)
+        total.add(resources)
+    }
+
     /// The largest fraction of any resource of the cluster that a submitter's tasks reserve.
     package func share(of submitter: String) -> Double {
         usage(of: submitter).resources.dominantShare(of: capacity)

@@ -115,7 +115,7 @@ struct QueueLines: Sendable {
             guard !queues[line].mayFit(within: room),
                 let oldest = queues[line].oldest(fitting: capacity)
             else { return false }
-            return oldest.notBefore <= cutoff && oldest.resources.counts.isEmpty
+            return oldest.notBefore <= cutoff && !oldest.resources.hasNamedResource
         }
     }
 

@@ -23,7 +23,7 @@ struct NodeRoom {
         (self.member, self.held) = (member, held)
         ranked = Set(held.filter { $0.spec.ranks != nil }.map(\.listedID))
         preemptible = held.filter(\.spec.isPreemptible)
-        taken = held.reduce(.zero) { $0 + $1.spec.resources }
+        taken = held.reduce(.zero) { $0 + $1.charge }
         favored = member.metadata.report?.keptRoom.flatMap(table.record)
             .flatMap { $0.state == .queued && $0.spec.rankCount == 1 ? $0 : nil }
         lacks = member.metadata.report?.shortOf.flatMap(table.record)?.spec.resources
@@ -31,10 +31,15 @@ struct NodeRoom {
 
     /// Whether the table shows room for `demand`, once `victims` have ended.
     func fits(_ demand: Resources, without victims: some Collection<TaskID>) -> Bool {
-        preemptible.reduce(taken + demand) {
-            victims.contains($1.id) ? $0.left(after: $1.spec.resources) : $0
+        var load = NodeLoad(on: member.metadata)
+        if victims.isEmpty, taken.gpuMebibytes == 0 {
+            load.add(taken)
+        } else {
+            for task in held where !victims.contains(task.id) {
+                load.add(task.spec.resources, on: task.sharedCard)
+            }
         }
-        .fits(within: member.metadata.capacity)
+        return load.admits(demand)
     }
 
     /// The node's tasks that the waiting multi-node task may preempt.
@@ -60,7 +65,7 @@ struct NodeRoom {
         if isShort, others.count == victims.count { return nil }
         return RoomForecast(
             for: demand, among: others, behind: hasRoom ? nil : favored,
-            capacity: isShort ? demand : member.metadata.capacity, at: now
+            on: NodeLoad(on: member.metadata, capacity: isShort ? demand : nil), at: now
         ) { victims[$0.id] != nil }
     }
 }

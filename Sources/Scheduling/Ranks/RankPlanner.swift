@@ -148,7 +148,7 @@ struct RankPlanner {
             .filter {
                 $0.spec.rankCount > 1 && $0.spec.submitter == submitter && $0.state == .running
             }
-            .reduce(Resources.zero) { $0 + $1.spec.resources }
+            .reduce(Resources.zero) { $0 + $1.charge }
             .dominantShare(of: keepers.holders.shares.capacity)
     }
 

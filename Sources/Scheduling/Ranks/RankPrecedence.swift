@@ -89,7 +89,7 @@ struct RankPrecedence: Sendable {
         guard let spared, !spared.contains(line.submitter) else { return nil }
         let row = victim.state == .queued ? nil : victim.latestAttempt
         let theirs = shares.usage(of: line.submitter).resources
-        let all = (row == nil ? theirs + victim.spec.resources : theirs)
+        let all = (row == nil ? theirs + victim.charge : theirs)
             .dominantShare(of: shares.capacity)
         if submitted < row?.claimed ?? wall, line.submitter == key.submitter || share < all {
             return .keptRoom
@@ -98,7 +98,7 @@ struct RankPrecedence: Sendable {
             let started = row?.started, wall - started >= timing.runTimeMin
         else { return nil }
         // Assume that each rank takes its demand or one victim's resources, whichever is more.
-        let loss = demand + victim.spec.resources.left(after: demand)
+        let loss = demand + victim.charge.left(after: demand)
         let (own, rest) = (0..<rankCount).reduce((held, theirs)) { sums, _ in
             (sums.0 + demand, sums.1.left(after: loss))
         }

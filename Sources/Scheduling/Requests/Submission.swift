@@ -114,6 +114,12 @@ struct Submission: Sendable {
             throw Refusal(
                 .invalid, "a preemptible task must be able to run again; omit --restart never")
         }
+        guard
+            spec.resources.gpuMebibytes == 0
+                || spec.resources.counts[ResourceCounts.gpu] == 0 && spec.ranks == nil
+        else {
+            throw Refusal(.invalid, "--gpu-memory cannot be combined with --gpus or --nodes")
+        }
         guard spec.encoded.count <= TaskSpec.sizeBytesMax else {
             throw Refusal(
                 .invalid,

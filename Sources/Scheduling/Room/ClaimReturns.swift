@@ -57,12 +57,12 @@ struct ClaimReturns: Sendable {
         else { return false }
         let taken = keepers.table.record(record.listedID)?.roster?.entries.map(\.node) ?? []
         return keepers.membership.members.contains { member in
-            let (held, capacity) = (keepers.holders[member.id].resources, member.metadata.capacity)
+            let held = keepers.holders.load(of: member)
             guard member.id != keepers.membership.id else {
                 // `held` already includes this claim's resources.
-                return held.fits(within: capacity) && !stealer.isBlockedByOveruse(.zero)
+                return held.admits(.zero) && !stealer.isBlockedByOveruse(.zero)
             }
-            return (held + record.spec.resources).fits(within: capacity)
+            return held.admits(record.spec.resources)
                 && member.metadata.report?.keptRoom == nil && !taken.contains(member.id)
                 && member.mayStart(record.spec)
         }

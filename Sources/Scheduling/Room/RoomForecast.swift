@@ -9,6 +9,7 @@ package struct RoomForecast {
     private struct Blocker {
         let task: TaskID
         let resources: Resources
+        let card: NodeLoad.Card?
         /// The time until the task's timeout, or a guess if it has none.
         let timeLeft: Duration
         /// The task's grace period; `nil` if it has no timeout.
@@ -54,9 +55,9 @@ package struct RoomForecast {
     /// `held` are the node's tasks, and `queued` is a task that will start on the node first.
     init?(
         for demand: Resources, among held: [TaskRecord], behind queued: TaskRecord? = nil,
-        capacity: Resources, at now: WallTime, givesWay: (TaskRecord) -> Bool
+        on idle: NodeLoad, at now: WallTime, givesWay: (TaskRecord) -> Bool
     ) {
-        var needed = demand
+        var lasting = idle
         var blockers: [Blocker] = []
         victimGrace = held.filter(givesWay).map(\.spec.grace).max() ?? .zero
         for record in held where !givesWay(record) {
@@ -66,25 +67,27 @@ package struct RoomForecast {
                 let setUpTime = max((row?.claimed.map { now - $0 } ?? age) - age, .zero)
                 blockers.append(
                     Blocker(
-                        task: record.listedID, resources: spec.resources,
+                        task: record.listedID, resources: spec.resources, card: record.sharedCard,
                         timeLeft: max(timeout - age, .zero), grace: spec.grace,
                         setUpTime: setUpTime))
             } else if spec.isService {
-                needed = needed + spec.resources
+                lasting.add(spec.resources, on: record.sharedCard)
             } else {
                 let left = RoomForecast.guessMin + min(age / 8, RoomForecast.guessMax)
                 blockers.append(
-                    Blocker(task: record.listedID, resources: spec.resources, timeLeft: left))
+                    Blocker(
+                        task: record.listedID, resources: spec.resources, card: record.sharedCard,
+                        timeLeft: left))
             }
         }
-        guard needed.fits(within: capacity) else { return nil }
+        guard lasting.admits(demand) else { return nil }
         blockers.sort { $0.timeLeft > $1.timeLeft }
         /// The tasks that must end for `demand` to fit, preferring those that end soonest.
         func inTheWay(_ blockers: [Blocker]) -> ArraySlice<Blocker> {
-            var taken = needed
+            var taken = lasting
             return blockers.drop {
-                taken = taken + $0.resources
-                return taken.fits(within: capacity)
+                taken.add($0.resources, on: $0.card)
+                return taken.admits(demand)
             }
         }
         let awaited = inTheWay(blockers)

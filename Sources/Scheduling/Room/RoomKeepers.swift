@@ -87,10 +87,11 @@ package struct RoomKeepers {
     package func forecast(
         for record: TaskRecord, on member: MemberInfo, among tasks: [TaskRecord]? = nil
     ) -> RoomForecast? {
-        let capacity = member.metadata.capacity
+        let capacity = member.metadata.capacity.left(
+            after: member.id == membership.id ? stuck : .zero)
         return RoomForecast(
             for: record.demand(on: member.id, membership), among: tasks ?? held(by: member.id),
-            capacity: member.id == membership.id ? capacity.left(after: stuck) : capacity, at: now
+            on: NodeLoad(on: member.metadata, capacity: capacity), at: now
         ) { $0.spec.isPreemptible && $0.spec.priority < record.spec.priority }
     }
 

@@ -47,7 +47,7 @@ struct RoomPlanner: Sendable {
         let queue = stealer.queue
         guard queue.key(of: task) != queue.key(of: first), queue.key(of: task) != .closing
         else { return false }
-        let room = stealer.room(freeing: .zero)
+        let room = stealer.room(freeing: [])
         return stealer.favored == nil && queue.queues.contains { !$0.mayFit(within: room) }
     }
 }

@@ -218,10 +218,12 @@ package struct DataWaits: Sendable {
 
     /// How many tasks with this demand fit into `room`, not rounded to a whole number.
     private static func count(of demand: Resources, in room: Resources) -> Double {
-        let pairs =
-            [(Double(demand.cpuMillis), Double(room.cpuMillis))]
-            + [(Double(demand.memoryBytes), Double(room.memoryBytes))]
-            + demand.counts.entries.map { (Double($0.count), Double(room.counts[$0.name])) }
+        var pairs = [
+            (Double(demand.cpuMillis), Double(room.cpuMillis)),
+            (Double(demand.memoryBytes), Double(room.memoryBytes)),
+            (Double(demand.gpuMebibytes), Double(room.gpuMebibytes)),
+        ]
+        pairs += demand.counts.entries.map { (Double($0.count), Double(room.counts[$0.name])) }
         return pairs.filter { $0.0 > 0 }.map { $1 / $0 }.min() ?? 1
     }
 }

@@ -8,6 +8,8 @@ struct FreeResources: Sendable {
     private var busyGPUCount: UInt32 = 0
     /// How many of the free GPUs share their time with such programs.
     private var slowGPUCount: UInt32 = 0
+    /// The room for parts of GPUs.
+    var gpus = GPURoom()
     /// What the node's tasks use beyond their reservations.
     var overuse = Overuse()
     /// The reservations of the node's tasks and pending claims.
@@ -103,8 +105,10 @@ struct FreeResources: Sendable {
 
     /// The load, 0…1, that programs outside Magpie add when this node's steal delay is computed.
     ///
-    /// It is 1 for a task that would get a GPU on which they compute.
+    /// It is 1 for a task that would get a GPU on which they compute. So it is for a part that
+    /// would take a free GPU, since a peer may have room on a used one.
     func outsideLoad(for resources: Resources) -> Double {
+        if gpus.opensCard(for: resources) { return 1 }
         let gpu = ResourceCounts.gpu
         if slowGPUCount > 0, resources.counts[gpu] > 0,
             resources.counts[gpu] + slowGPUCount > room().counts[gpu]
@@ -114,8 +118,23 @@ struct FreeResources: Sendable {
         return pressure.map { $0.outsideLoad > 0 ? min(1, Self.loadStep + $0.outsideLoad) : 0 } ?? 0
     }
 
-    func room(freeing freed: Resources = .zero) -> Resources {
+    /// Whether a task would fit if the running tasks used no more than they reserve.
+    func isBlockedByOveruse(_ resources: Resources) -> Bool {
+        (reserved.resources + resources).withoutPart.fits(within: capacity)
+            && !(taken + resources).withoutPart.fits(within: capacity)
+    }
+
+    /// The room that the node would have without any task.
+    var idleRoom: Resources {
+        var room = room(beside: .zero)
+        if !takesNothing { room.offerPart(upTo: gpus.idleMebibytes) }
+        return room
+    }
+
+    func room(freeing victims: [Victim] = []) -> Resources {
+        let freed = victims.reduce(.zero) { $0 + $1.freed } as Resources
         var room = room(beside: taken.left(after: freed))
+        if !takesNothing { gpus.correct(&room, freeing: victims.map(\.id)) }
         guard let pressure else { return room }
         // Don't count reservations released since the free-memory report as extra free memory,
         // since their tasks may never have used that memory.
@@ -125,14 +144,13 @@ struct FreeResources: Sendable {
         return room
     }
 
-    /// The capacity that is free if the node's tasks occupy `taken`.
-    func room(beside taken: Resources) -> Resources {
+    private var takesNothing: Bool { backoffEnd != nil || pressure?.isDiskFull == true }
+
+    /// The capacity that is free if the node's tasks occupy `taken`, apart from parts of GPUs.
+    private func room(beside taken: Resources) -> Resources {
+        guard !takesNothing else { return .zero }
         var room = capacity.left(after: taken)
-        if busyGPUCount > 0 {
-            room.counts = room.counts.left(
-                after: ResourceCounts([ResourceCounts.gpu: busyGPUCount]))
-        }
-        guard backoffEnd == nil, pressure?.isDiskFull != true else { return .zero }
+        room.takeGPUs(Int(busyGPUCount))
         guard let forTasks = memoryForTasks.min() else { return room }
         room.memoryBytes = min(room.memoryBytes, forTasks - min(forTasks, taken.memoryBytes))
         return room

@@ -15,11 +15,15 @@ package struct HolderIndex: Sendable {
         var memoryBytes: UInt64 = 0
         /// Named resources.
         var counts = ResourceCounts()
+        /// The sums of the tasks' GPU parts; they wrap as `memoryBytes` does.
+        var parts: (mebibytes: UInt32, share: UInt32) = (0, 0)
 
         /// What the tasks reserve together.
         package var resources: Resources {
-            Resources(
+            var sum = Resources(
                 cpuMillis: UInt32(clamping: cpuMillis), memoryBytes: memoryBytes, counts: counts)
+            (sum.gpuMebibytes, sum.gpuShare) = parts
+            return sum
         }
 
         /// Counts one more task.
@@ -28,6 +32,8 @@ package struct HolderIndex: Sendable {
             cpuMillis &+= UInt64(resources.cpuMillis)
             memoryBytes &+= resources.memoryBytes
             counts = counts + resources.counts
+            parts.mebibytes &+= resources.gpuMebibytes
+            parts.share &+= resources.gpuShare
         }
 
         /// Undoes one `add`; call it exactly once for each.
@@ -36,12 +42,16 @@ package struct HolderIndex: Sendable {
             cpuMillis &-= UInt64(resources.cpuMillis)
             memoryBytes &-= resources.memoryBytes
             counts = counts.left(after: resources.counts)
+            parts.mebibytes &-= resources.gpuMebibytes
+            parts.share &-= resources.gpuShare
         }
     }
 
     private var holders: [TaskID: (node: NodeID, resources: Resources, key: QueueKey)] = [:]
     private var usages: [NodeID: Usage] = [:]
     private var tasksByNode: [NodeID: Set<TaskID>] = [:]
+    /// The card of each held part, once that is known.
+    private var cards: [TaskID: NodeLoad.Card] = [:]
     /// What each submitter's tasks reserve.
     package private(set) var shares = ClusterShares()
     /// This node's exited tasks, which the table shows as running until their logs are stored.
@@ -51,6 +61,20 @@ package struct HolderIndex: Sendable {
 
     /// What `node` holds.
     package subscript(node: NodeID) -> Usage { usages[node] ?? Usage() }
+
+    /// What a member's tasks take of it.
+    package func load(of member: MemberInfo) -> NodeLoad {
+        var load = NodeLoad(on: member.metadata)
+        guard self[member.id].parts.mebibytes > 0 else {
+            load.add(self[member.id].resources)
+            return load
+        }
+        let tasks = tasks(of: member.id)
+        for task in tasks.filter({ cards[$0] != nil }) + tasks.filter({ cards[$0] == nil }) {
+            load.add(holders[task]?.resources ?? .zero, on: cards[task])
+        }
+        return load
+    }
 
     /// The nodes that hold tasks, sorted.
     package var nodes: [NodeID] { usages.filter { $0.value.count > 0 }.keys.sorted() }
@@ -66,10 +90,20 @@ package struct HolderIndex: Sendable {
     /// Records a task's holder, `nil` for none; returns whether that changed.
     @discardableResult
     mutating func update(
-        _ task: TaskID, holder: NodeID?, resources: Resources, key: QueueKey, at now: Instant
+        _ task: TaskID, holder: NodeID?, resources: Resources, card: NodeLoad.Card? = nil,
+        key: QueueKey, at now: Instant
     ) -> Bool {
         let known = holders[task]
-        guard known?.node != holder else { return false }
+        if card != nil || !cards.isEmpty { cards[task] = holder == nil ? nil : card }
+        guard known?.node != holder else {
+            guard let known, known.resources.gpuShare != resources.gpuShare else { return false }
+            // The task's part has got its card.
+            usages[known.node]?.subtract(known.resources)
+            usages[known.node]?.add(resources)
+            shares.replace(known.resources, with: resources, of: known.key)
+            holders[task]?.resources = resources
+            return false
+        }
         if let known {
             usages[known.node]?.subtract(known.resources)
             tasksByNode[known.node]?.remove(task)

@@ -98,8 +98,7 @@ package struct Patience {
             guard member.id != node, member.state.isInReach,
                 Eligibility.mayRun(spec, on: member.metadata)
             else { return false }
-            let needed = holders[member.id].resources + spec.resources
-            return needed.fits(within: member.metadata.capacity)
+            return holders.load(of: member).admits(spec.resources)
                 || holders.tasks(of: member.id).lazy.compactMap(table.record).contains {
                     $0.spec.isPreemptible || $0.latestAttempt?.claimed ?? time > time
                 }

@@ -189,13 +189,13 @@ package struct QuickFailures: Sendable {
 
 extension QuickFailures.Allowance {
     /// Whether a task may be claimed in addition to those chosen in this round.
-    func admits(_ task: TaskSpec, after chosen: [TaskSpec], freeGPUs: [Device]) -> Bool {
-        let wanted = (chosen + [task]).reduce(0) {
-            $0 + Int($1.resources.counts[ResourceCounts.gpu])
-        }
+    func admits(_ task: TaskSpec, after chosen: [TaskSpec], on devices: DevicePool) -> Bool {
         let family = TaskFamily(task)
-        return chosen.count { TaskFamily($0) == family } < memberCount
-            && (avoidedGPUs.isEmpty
-                || wanted <= freeGPUs.count { !avoidedGPUs.contains($0.shortName) })
+        guard chosen.count(where: { TaskFamily($0) == family }) < memberCount else { return false }
+        guard !avoidedGPUs.isEmpty else { return true }
+        let all = (chosen + [task]).reduce(.zero) { $0 + $1.resources } as Resources
+        let free = devices.usable(ResourceCounts.gpu).count { !avoidedGPUs.contains($0.shortName) }
+        return all.counts[ResourceCounts.gpu] <= free
+            && all.gpuMebibytes <= devices.layout.largestPart(except: avoidedGPUs)
     }
 }

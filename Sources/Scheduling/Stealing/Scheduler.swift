@@ -39,11 +39,12 @@ package struct Scheduler: Sendable {
     private(set) var rankTurn = RankTurn()
     /// When each claim that the lock has not answered yet was requested.
     private var requestTimes: [TaskID: Instant] = [:]
+    private var gpuSizes: [UInt32]
 
     init(node: NodeID, configuration: some SchedulingSettings, restored: some Sequence<TaskRecord>)
     {
         self.node = node
-        mutation = configuration.mutation
+        (mutation, gpuSizes) = (configuration.mutation, configuration.gpuSizes)
         preemptor = Preemptor(timing: configuration.preemption, mutation: mutation)
         eligibility = Eligibility(configuration)
         failures = QuickFailures(node: node, mutation: mutation)
@@ -85,14 +86,14 @@ package struct Scheduler: Sendable {
         case .chunkOffered(let task, let resources, let key, let waited):
             let generator = SeededGenerator(seed: node.value.low ^ task.value.low)
             stealer.offer(
-                chunk: task, resources: resources, key: key, waited: waited, at: now,
-                generator: generator)
+                chunk: task, resources: resources.charged(among: gpuSizes), key: key,
+                waited: waited, at: now, generator: generator)
         }
     }
 
     /// The node's capacity has changed; review the candidates afterwards.
     package mutating func reconfigure(_ configuration: some SchedulingSettings) {
-        eligibility = Eligibility(configuration)
+        (eligibility, gpuSizes) = (Eligibility(configuration), configuration.gpuSizes)
         stealer.resize(to: configuration.capacity)
     }
 
@@ -139,7 +140,7 @@ package struct Scheduler: Sendable {
         let state = record?.state
         let holder = state == .claimed || state == .running ? record?.latestAttempt?.node : nil
         let isNew = holders.update(
-            task, holder: holder, resources: record?.spec.resources ?? .zero,
+            task, holder: holder, resources: record?.charge ?? .zero, card: record?.sharedCard,
             key: record.map { QueueKey($0.spec) } ?? QueueKey(), at: now)
         if isNew || record?.kind.startsAlone != true { replan() }
         if let record { preemptor.recent.observe(record) }
@@ -195,6 +196,7 @@ package struct Scheduler: Sendable {
         // Don't plan during a claim request: it reserves room that the table does not show.
         guard rankTurn.beginRound(at: now), !stealer.isAsking else { return false }
         holders.updateCapacity(context.membership)
+        stealer.countParts(supervisor, mutation: mutation)
         let plan = RankPlan(
             self, preemptor, supervisor, arrays, context, mutation: mutation, wall: wall, at: now)
         let claimable = plan.offers.compactMap { context.table.record($0.rank) }
@@ -257,6 +259,7 @@ package struct Scheduler: Sendable {
         if !mayClaim { stealer.giveUpRoom() }
         preemptor.clearDeadline()
         stealer.withhold(busy: supervisor.devices.busyCount, supervisor.devices.contendedCount)
+        stealer.countParts(supervisor, mutation: mutation)
         let shares = stealer.candidateCount > 1 ? holders.liveShares : holders.shares
         guard let pass = stealer.beginPass(mayAsk: mayAsk, shares: shares, at: now) else {
             return nil
@@ -328,7 +331,7 @@ package struct Scheduler: Sendable {
                 !allowance.admits(
                     record.spec,
                     after: round.batch.compactMap { arrays.candidate($0.task, table)?.spec },
-                    freeGPUs: devices.usable(ResourceCounts.gpu))
+                    on: devices)
             {
                 guard round.pass(over: record, &stealer, at: now) else { break }
                 continue
@@ -393,10 +396,11 @@ package struct Scheduler: Sendable {
         _ membership: Membership, isUsable: Bool, failure: TaskOutcome?,
         _ supervisor: ContainerSupervisor, _ table: TaskTable, wall: WallTime, at now: Instant
     ) -> [Action] {
-        let reserved = stealer.answered(id.task)
+        var reserved = stealer.answered(id.task)
         slowStart.answered(id.task)
         let (request, loan) = preemptor.granted(id.task)
         let allowed = rankTurn.answered(id.task)
+        let keptGPUs = stealer.keptGPUs(from: id.task, reserved ?? .zero)
         withdraw(id.task)
         let release = Action.lock(.release(id.task, id.token, after: nil, notBefore: .zero))
         guard let record, isUsable else { return [release] }
@@ -418,9 +422,11 @@ package struct Scheduler: Sendable {
         let spec = record.spec
         var claim = Claim(id: id, session: session, spec: spec, count: count)
         claim.preemptionCount = record.preemptionCount(before: id.token)
-        claim.avoidedGPUs =
-            failures.allowance(for: record, table, membership, at: now)?.avoidedGPUs ?? []
+        claim.avoidedGPUs = keptGPUs.union(
+            failures.allowance(for: record, table, membership, at: now)?.avoidedGPUs ?? [])
         claim.spec.memoryCapBytes = stealer.queue.allowances.limits.memoryCap(of: spec)
+        stealer.countParts(supervisor, mutation: mutation)
+        reserved?.gpuShare = 0
         var hasRoom = reserved == spec.resources || stealer.hasRoom(for: spec.resources)
         if request != nil || allowed != nil {
             let rules = preemptor.rules(supervisor.preemptible, stealer, holders, table, at: wall)

@@ -1,3 +1,4 @@
+import Execution
 package import Model
 package import Table
 
@@ -30,16 +31,6 @@ package struct Stealer: Sendable {
     /// Whether a change since the last pass may let the node claim a task.
     package private(set) var isPassNeeded = false
 
-    /// How many claims one request to the lock may hold.
-    package static let batchMax = 64
-    /// How many tasks per queue are compared: the oldest that fit and are not postponed.
-    package static let windowCount = StealQueue.windowCount
-    /// How long a new task's unused memory stays reserved, counted in free-memory reports, which
-    /// arrive every 2 s.
-    static let reportsMax = 15
-    /// The shortest time after which a denied claim is tried again.
-    package static let retryAfterMin: Duration = .milliseconds(50)
-
     /// Makes the stealer of an idle node.
     package init(
         policy: StealPolicy, capacity: Resources, ring: CandidateRing = CandidateRing()
@@ -53,6 +44,11 @@ package struct Stealer: Sendable {
 
     /// Sets how many GPUs are occupied by programs outside Magpie, and how many more they slow down.
     mutating func withhold(busy: Int, _ slow: Int) { free.withhold(busy: busy, slow: slow) }
+
+    /// Takes over what lies on the GPUs that tasks can share.
+    mutating func countParts(_ supervisor: ContainerSupervisor, mutation: NodeMutation?) {
+        free.gpus.update(supervisor, mutation: mutation)
+    }
 
     /// Sets each submitter's allowance; call it before each pass.
     mutating func limit(to allowances: LimitAllowances) { queue.limit(to: allowances) }
@@ -158,7 +154,7 @@ package struct Stealer: Sendable {
         nextPass = queue.endBackoffs(at: now)
         free.endBackoff(at: now)
         nextPass.bringForward(to: free.backoffEnd)
-        if let kept, !kept.resources.fits(within: free.room(beside: .zero)) { self.kept = nil }
+        if let kept, !kept.resources.fits(within: free.idleRoom) { self.kept = nil }
         if let kept, !queue.isWithinLimit(kept.task) { (self.kept, nextLook) = (nil, .zero) }
         let contention = Contention(policy, ring, shares, at: now)
         let order = LineOrder(&queue, from: firstLine, fitting: room, shares, contention, at: now)
@@ -203,6 +199,7 @@ package struct Stealer: Sendable {
         in pass: inout Pass, _ mayBackfill: (TaskID, Instant) -> Bool, at now: Instant
     ) -> Choice? {
         let room = room
+        free.gpus.keep(for: kept?.resources ?? pass.withheld)
         if pass.order.revision != queue.revision {
             pass.order = LineOrder(
                 &queue, from: 0, fitting: room, pass.shares, pass.contention, at: now)
@@ -211,10 +208,10 @@ package struct Stealer: Sendable {
             var (unkept, isLending) = (room, false)
             if let kept, !pass.order.outranks(entry, kept), !pass.named.contains(kept.task) {
                 if let favored = dueFavored(in: pass, at: now) { return Choice(favored) }
-                unkept = room.left(after: kept.resources)
+                unkept = free.gpus.room(room, beside: kept.resources)
                 isLending = !kept.resources.fits(within: room)
             } else if kept == nil, let withheld = pass.withheld {
-                (unkept, isLending) = (room.left(after: withheld), true)
+                (unkept, isLending) = (free.gpus.room(room, beside: withheld), true)
             }
             // If another queue has overdue tasks, no node is idle. Waiting out the steal delay
             // would then only let a later task take this room.
@@ -318,6 +315,7 @@ package struct Stealer: Sendable {
     /// Reserves resources for a chosen task while the lock is asked for it.
     package mutating func ask(for choice: Choice) {
         reserve(choice.resources)
+        free.gpus.ask(for: choice.task, choice.resources, isFavored: choice.task == favored)
         queue.spendAllowance(on: choice.task)
         asked[choice.task] = (choice.resources, reportCount)
     }
@@ -371,14 +369,18 @@ package struct Stealer: Sendable {
 
     /// Whether a task would fit if the running tasks used no more than they reserve.
     package func isBlockedByOveruse(_ resources: Resources) -> Bool {
-        (free.reserved.resources + resources).fits(within: free.capacity)
-            && !(free.taken + resources).fits(within: free.capacity)
+        free.isBlockedByOveruse(resources)
     }
 
     /// What the node has left for one more task.
     var room: Resources { free.room() }
 
-    func room(freeing freed: Resources) -> Resources { free.room(freeing: freed) }
+    func room(freeing victims: [Victim]) -> Resources { free.room(freeing: victims) }
+
+    /// The GPUs that are kept for another task than this one.
+    func keptGPUs(from task: TaskID, _ resources: Resources) -> Set<String> {
+        task == favored ? [] : free.gpus.avoided(by: resources)
+    }
 
     /// Whether one more task with these resources fits.
     package func hasRoom(for resources: Resources) -> Bool { resources.fits(within: room) }
@@ -442,9 +444,6 @@ package struct Stealer: Sendable {
     mutating func limitBackfill(to end: Instant) {
         if let known = kept?.backfillEnd { kept?.backfillEnd = min(known, end) }
     }
-
-    /// The minimum interval between searches for queued tasks that later ones have overtaken.
-    static let lookInterval: Duration = .seconds(1)
 
     /// Reserves resources for one of the node's tasks.
     package mutating func reserve(_ resources: Resources) { free.reserve(resources) }

@@ -16,6 +16,13 @@ extension TaskRecord {
     /// What must be free on a node before it claims the task; never more than that node has.
     package func demand(on node: NodeID, _ membership: Membership) -> Resources {
         var demand = spec.resources
+        if demand.gpuMebibytes > 0 {
+            let own = membership.member(node)?.metadata.gpuSizes ?? []
+            // A node without such GPUs only explains waits, and assumes the cluster's largest.
+            let sizes = own.isEmpty ? membership.members.flatMap(\.metadata.gpuSizes) : own
+            demand =
+                own.isEmpty ? demand.charged(onCard: sizes.max()) : demand.charged(among: sizes)
+        }
         guard let used = displacedMemoryBytes,
             let capacity = membership.member(node)?.metadata.capacity
         else { return demand }

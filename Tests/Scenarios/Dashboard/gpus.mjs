@@ -14,7 +14,10 @@ function addGPUs(task) {
   Response.prototype.json = async function withGPUs() {
     const answer = await json.call(this);
     if (this.url.endsWith("/overview")) {
-      answer.nodes[0].gpus = [held, { name: "1", outside: "<b>x</b>", busy: true }, { name: "2", busy: false }];
+      const parts = [{ task, submitter: "ana", memory: 2 ** 33, used: 2 ** 31 }, { task, memory: 2 ** 30, used: 2 ** 32 }];
+      answer.nodes[0].gpus = [
+        held, { name: "1", outside: "<b>x</b>", busy: true }, { name: "2", busy: false }, { ...held, name: "3", parts },
+      ];
     }
     if (this.url.endsWith("/stats")) answer.gpus = [held];
     if (this.url.endsWith(task)) {
@@ -32,6 +35,7 @@ export async function showsGPUs(page, { api, submit, reaches }) {
     assert.equal(await page.text(GPUS), "");
     await page.run(addGPUs, id);
     await page.shows(GPUS, /GPU 0 A100 2.* of 80.* 0% .* GPU 1 – – other programs <b>x<\/b> .* GPU 2 – – free/);
+    await page.shows(GPUS, /GPU 3 .* of ana 2\S* GiB of 8\S* GiB .* 4\S* GiB, over its 1\S* GiB/);
     await isSound(page);
   });
   await step("a task shows the use of its GPU now, and over its run once it has ended", async () => {

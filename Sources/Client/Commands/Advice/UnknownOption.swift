@@ -21,6 +21,7 @@ struct UnknownOption {
         "cpus": ["--cpus-per-task", "-c", "--cores", "--num-cpus", "--cpu-shares", "--mincpus"],
         "timeout": ["--time", "--time-limit", "--walltime"],
         "gpus": ["-G", "--gpus-per-node", "--gpus-per-task", "--num-gpus"],
+        "gpu-memory": ["--gpu-mem", "--gpumem", "--vram"],
         "resource": ["--gres", "--resources", "--licenses", "-L"],
         "name": ["--job-name", "-J"],
         "workdir": ["--chdir", "-D", "--cwd"],

@@ -202,7 +202,8 @@ extension LimitsView {
         for view in submitters {
             let cells = kinds.map { kind in
                 let isInherited = view.limits[kind] != nil && !view.own.contains(kind.name)
-                return (kind.isTime ? "" : "\(kind.number(view.used[kind] ?? 0))/")
+                let parts = kind == .gpus ? view.usedGPUs.map(Quantities.text(number:)) : nil
+                return (kind.isTime ? "" : "\(parts ?? kind.number(view.used[kind] ?? 0))/")
                     + limit(kind, view.limits) + (isInherited ? " (default)" : "")
             }
             table.rows.append([view.submitter ?? "-"] + cells)

@@ -39,7 +39,9 @@ struct NodesListCommand: AsyncParsableCommand {
     @OptionGroup var list: ListOptions
 
     @Flag(
-        help: "List each GPU: its model, memory and use, and its task or the other programs on it.")
+        help:
+            "List each GPU: its model, memory and use, its tasks and their parts, and other programs on it."
+    )
     var gpus = false
 
     func run() async throws {

@@ -30,7 +30,9 @@ struct StatusPage {
     var lines: [String] {
         let sections = [
             Fields.lines(of: summary + times), Fields.lines(of: arrayFields + dependencyFields),
-            RankText.table(of: task), resources, Fields.lines(of: files),
+            RankText.table(of: task), resources,
+            Fields.lines(of: [("Hint", GPUText.advice(for: task, now: stats?.gpus ?? []))]),
+            Fields.lines(of: files),
             Fields.lines(of: checkpointFields), attempts,
             Fields.lines(of: [("Run again", runLine?.textFromHere)]),
         ]
@@ -44,6 +46,7 @@ struct StatusPage {
         if !task.reason.isEmpty { lines.append(task.reason) }
         if let usage = task.usage { lines.append(UsageText.line(usage)) }
         if let gpus = task.gpus { lines.append(GPUText.line(gpus)) }
+        if let advice = GPUText.advice(for: task) { lines.append(advice) }
         if let wait = task.waiting?.text ?? task.waitsFor { lines.append(wait) }
         if let pause = task.pause { lines.append("paused \(pause.text)") }
         lines += Fields.lines(
@@ -181,7 +184,9 @@ struct StatusPage {
             ),
             ("Memory", asked("memory", spec?.memory.map(UsageText.bytes)), memory(usage)),
             (
-                "GPUs", task.gpus.map { "\($0.names.count)" },
+                "GPUs",
+                spec?.gpuMemory.map { "\(UsageText.bytes($0)) of one" }
+                    ?? task.gpus.map { "\($0.names.count)" },
                 task.gpus.map { GPUText.line($0, now: stats?.gpus ?? []) }
             ),
             (

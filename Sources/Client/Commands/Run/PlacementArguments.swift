@@ -8,6 +8,7 @@ struct PlacementArguments: ParsableArguments {
     @Option(for: \.memory) var memory: String?
     @Option(for: \.pids) var pids: String?
     @Option(for: \.gpus) var gpus: String?
+    @Option(for: \.gpuMemory) var gpuMemory: String?
     @Option(for: \.resources) var resources: [String]
     @Option(for: \.constraints) var constraints: [String]
     @Option(for: \.nodes) var nodes: String?
@@ -26,6 +27,7 @@ struct PlacementArguments: ParsableArguments {
         try spec.set(\.constraints, from: constraints)
         // Set GPUs after the constraints, since a GPU model appends a constraint.
         try spec.set(\.gpus, from: gpus)
+        try spec.set(\.gpuMemory, from: gpuMemory)
         try spec.set(\.nodes, from: nodes)
         try spec.set(\.launcher, from: launcher)
         try spec.set(\.priority, from: priority)

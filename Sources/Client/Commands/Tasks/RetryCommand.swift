@@ -108,6 +108,7 @@ struct RetryArguments: ParsableArguments {
     @Option(for: \.memory) var memory: String?
     @Option(for: \.pids) var pids: String?
     @Option(for: \.gpus) var gpus: String?
+    @Option(for: \.gpuMemory) var gpuMemory: String?
     @Option(for: \.resources) var resources: [String]
     @Option(for: \.container.disk) var disk: String?
     @Option(for: \.container.shmSize) var shmSize: String?
@@ -129,6 +130,7 @@ struct RetryArguments: ParsableArguments {
             let values: KeyValuePairs<PartialKeyPath<SpecView>, String?> = [
                 \.cpus: cpus, \.memory: memory, \.pids: pids, \.gpus: gpus, \.container.disk: disk,
                 \.container.shmSize: shmSize, \.timeoutSeconds: timeout, \.graceSeconds: grace,
+                \.gpuMemory: gpuMemory,
                 \.priority: priority, \.notBefore: try StartTime.resolve(notBefore),
             ]
             for (field, value) in values { try changes.view.set(field, from: value) }

@@ -112,6 +112,7 @@ struct UpdateCommand: AsyncParsableCommand {
         let fits = nodes.contains {
             wanted.cpus ?? 0 <= $0.cpus && wanted.memory ?? 0 <= $0.memory
                 && wanted.gpus ?? 0 <= $0.resources?[ResourceCounts.gpu]?.total ?? 0
+                && wanted.gpuMemory ?? 0 <= $0.resources?[ResourceCounts.gpu]?.memory ?? 0
         }
         guard !fits else { return }
         throw ClientFailure(
@@ -145,6 +146,7 @@ struct FixedResources: ParsableArguments {
     @Option(for: \.memory) var memory: String?
     @Option(for: \.pids) var pids: String?
     @Option(for: \.gpus) var gpus: String?
+    @Option(for: \.gpuMemory) var gpuMemory: String?
     @Option(for: \.container.disk) var disk: String?
     @Option(for: \.container.shmSize) var shmSize: String?
     @Option(for: \.resources) var resources: [String]
@@ -155,7 +157,7 @@ struct FixedResources: ParsableArguments {
     var words: [String] {
         let single: KeyValuePairs = [
             "--cpus": cpus, "--memory": memory, "--pids": pids, "--gpus": gpus, "--disk": disk,
-            "--shm-size": shmSize, "--at": notBefore,
+            "--gpu-memory": gpuMemory, "--shm-size": shmSize, "--at": notBefore,
         ]
         return single.flatMap { name, value in value.map { [name, $0] } ?? [] }
             + resources.flatMap { ["--resource", $0] }

@@ -38,7 +38,7 @@ package enum ArrayText {
         }
         if let places = array.failedOn {
             lines.append("failed on: \(places)")
-            if task.spec?.gpus != nil {
+            if task.spec?.gpus != nil || task.spec?.gpuMemory != nil {
                 lines.append(
                     "to take a faulty card out: client cluster up NODE --set exclude-gpu+=INDEX")
             }

@@ -167,7 +167,7 @@ package struct RunRequest {
 
     /// Warnings about `--grid` values and hidden GPUs.
     private func notices(about spec: SpecView) -> [String] {
-        let count = (try? spec.spec())?.resources.counts[ResourceCounts.gpu] ?? 0
+        let count = LimitKind.gpus.amount(in: (try? spec.spec())?.resources ?? .zero)
         let gpus = GPUSelection(count: Int(count), isSet: isJob)
         return gridNotices + [gpus.notice(for: spec, script: script)].compactMap { $0 }
     }

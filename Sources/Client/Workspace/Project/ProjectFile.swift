@@ -26,7 +26,7 @@ package struct ProjectFile: Sendable {
 
     private static let singles = [
         "cpus", "memory", "gpus", "pids", "disk", "shm-size", "image", "network", "best-effort",
-        "delete",
+        "delete", "gpu-memory",
     ]
     private static let lists = [
         "resource", "volume", "env", "with", "upload", "data", "home-path", "no-home-path",
@@ -64,7 +64,8 @@ package struct ProjectFile: Sendable {
         for (key, values) in options {
             guard let option = Self.option(key),
                 Self.lists.contains(key) || option.arguments(given).isEmpty,
-                key != "image" || given.rootfs == nil, key != "network" || given.nodes == nil
+                key != "image" || given.rootfs == nil, key != "network" || given.nodes == nil,
+                key != "gpus" || given.gpuMemory == nil, key != "gpu-memory" || !given.namesGPUs
             else { continue }
             try option.parse(values, &spec)
         }
@@ -132,5 +133,12 @@ package struct ProjectFile: Sendable {
 
     private static func option(_ key: String) -> TaskOption? {
         TaskOption.all.first { $0.flag?.name == key }
+    }
+}
+
+extension SpecView {
+    /// Whether the options give a number of whole GPUs, even 0.
+    var namesGPUs: Bool {
+        gpus != nil || resources?.contains { $0.hasPrefix("gpu=") || $0.hasPrefix("gpu:") } == true
     }
 }

@@ -46,6 +46,7 @@ package struct ProjectSetup {
             # cpus = 2
             # memory = "4G"
             # gpus = 1
+            # gpu-memory = "8G"  # in place of gpus
             # image = "python:3.12"
             # env = ["HF_TOKEN", "MODE=batch"]
             # home-path = ["~/blastdb"]

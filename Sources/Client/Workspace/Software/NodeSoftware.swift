@@ -38,7 +38,8 @@ package enum NodeSoftware {
 
     /// Whether a task sends a GPU build of PyTorch but requests no GPU.
     static func mayMissGPU(_ spec: SpecView, _ software: SoftwarePlan?) -> Bool {
-        guard spec.gpus == nil, spec.resources?.contains(where: { $0.hasPrefix("gpu") }) != true
+        guard spec.gpus == nil, spec.gpuMemory == nil,
+            spec.resources?.contains(where: { $0.hasPrefix("gpu") }) != true
         else { return false }
         return (software?.siteFolders ?? []).contains { site in
             ["cuda", "hip"].contains { Files.exists("\(site)/torch/lib/libtorch_\($0).so") }

@@ -44,10 +44,12 @@ struct LimitController: Sendable {
         try await driver.read { node in
             let report = node.limitReport
             let submitters = report.submitters.map { status in
-                SubmitterLimitsView(
+                var view = SubmitterLimitsView(
                     submitter: status.submitter, limits: LimitAmounts(status.limits),
                     own: LimitKind.allCases.filter(status.own.contains).map(\.name),
                     used: LimitAmounts(status.used))
+                view.usedGPUs = status.gpuAmount.map { ($0 * 100).rounded() / 100 }
+                return view
             }
             return LimitsView(defaults: LimitAmounts(report.defaults), submitters: submitters)
         }

@@ -154,7 +154,8 @@ struct TaskController: Sendable {
             sample: sample, spec: task.spec)
         if let node = task.node, task.gpus != nil {
             let holder = try await driver.read { $0.shownID(of: id) }
-            view.gpus = try await driver.gpus { $0.id == node }[node]?.filter { $0.task == holder }
+            view.gpus = try await driver.gpus { $0.id == node }[node]?
+                .compactMap { $0.seen(by: holder) }
         }
         return try .json(view)
     }

@@ -112,6 +112,11 @@ struct TaskRetry: Sendable {
                 "the job's SLURM_* variables, its steps and squeue keep the resources of its #SBATCH "
                     + "lines; to change those too, edit them and use sbatch")
         }
+        if let count = before.gpus, after.gpuMemory != nil {
+            notices.append("--gpu-memory replaces --gpus \(count)")
+        } else if let part = before.gpuMemory, after.gpuMemory == nil {
+            notices.append("--gpus replaces --gpu-memory \(Quantities.text(bytes: part))")
+        }
         if changes.view.notBefore != nil { notices.removeAll { $0.contains("the start time") } }
         for (noun, list) in [("constraint", \SpecView.constraints), ("resource", \.resources)] {
             for old in before[keyPath: list] ?? [] where after[keyPath: list]?.contains(old) != true

@@ -50,7 +50,11 @@ extension WaitView {
             .sorted { ($1.1.idleSeconds ?? 0, $0.0) < ($0.1.idleSeconds ?? 0, $1.0) }
             .compactMap { name, gpu -> String? in
                 guard let id = gpu.task, seen.insert(id).inserted else { return nil }
-                let facts = ["task \(TaskID(id)?.shortText ?? id) on \(name)", gpu.idleText]
+                let others = (gpu.parts?.count ?? 1) - 1
+                let facts = [
+                    "task \(TaskID(id)?.shortText ?? id) on \(name)",
+                    others > 0 ? "sharing with \(others) more" : nil, gpu.idleText,
+                ]
                 return
                     "\(gpu.submitter ?? "-") (\(facts.compactMap { $0 }.joined(separator: ", ")))"
             }
@@ -64,7 +68,7 @@ extension WaitView {
 extension Node {
     /// Whether a task that needs GPUs waits for room.
     func waitsForGPUs(_ task: TaskID) -> Bool {
-        guard spec(of: task)?.resources.counts[ResourceCounts.gpu] ?? 0 > 0 else { return false }
+        guard spec(of: task)?.resources.usesGPU == true else { return false }
         return [.noRoom, .keptRoom, .ranks].contains(waits(at: NodeDriver.now).wait(of: task)?.kind)
     }
 }

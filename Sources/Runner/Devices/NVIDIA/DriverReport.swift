@@ -12,6 +12,8 @@ package struct DriverReport: Equatable, Sendable {
         let memoryBytes, usedBytes, percent: UInt64?
         /// Whether MIG partitions the card.
         let isSliced: Bool
+        /// Whether the card's compute mode admits one process at most.
+        let isExclusive: Bool
         let needsReset: Bool
         /// The card's compute processes, without graphics-only ones.
         let processes: [Process]
@@ -104,6 +106,9 @@ extension DriverReport.Card {
             usedBytes: figure(fields["fb_memory_usage/used"]),
             percent: figure(fields["utilization/gpu_util"]),
             isSliced: fields["mig_mode/current_mig"] == "Enabled",
+            isExclusive: ["Exclusive", "Prohibited"].contains {
+                fields["compute_mode"]?.hasPrefix($0) == true
+            },
             needsReset: fields.values.contains {
                 $0.contains("GPU requires reset") || $0.contains("GPU is lost")
             }

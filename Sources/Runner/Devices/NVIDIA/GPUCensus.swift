@@ -30,6 +30,9 @@ package struct GPUCensus: Sendable {
 
     /// A GPU counts as busy if programs outside Magpie use over `1 / busyDivisor` of its memory.
     private static let busyDivisor: UInt64 = 10
+    /// Memory of no compute process counts only above `1 / idleDivisor` of the card, since the
+    /// driver has some of its own.
+    private static let idleDivisor: UInt64 = 64
     /// The most programs outside Magpie that a `GPUReading` lists.
     private static let outsidersMax = 3
 
@@ -143,11 +146,12 @@ package struct GPUCensus: Sendable {
     }
 
     /// Describes the offered GPUs; `tasks` lists the tasks' PIDs on each device.
-    package func readings(of inventory: DeviceInventory, tasks: [Device: [Int32]]) -> [GPUReading] {
+    package func readings(of inventory: DeviceInventory, tasks: DeviceUsers) -> [GPUReading] {
         inventory.offered.compactMap { entry in
             guard let card = card(of: entry) else { return nil }
             var reading = GPUReading(entry.device, model: card.model)
-            reading.memoryBytes = card.memoryBytes
+            (reading.memoryBytes, reading.isExclusive) = (card.memoryBytes, card.isExclusive)
+            let containers = tasks[entry.device]
             var processes = card.processes
             if failure == nil {
                 (reading.usedBytes, reading.percent) = (card.usedBytes, card.percent)
@@ -155,17 +159,25 @@ package struct GPUCensus: Sendable {
                 // The query failed; assume the last reported processes use the GPU until they exit.
                 processes.removeAll { !Files.exists("/proc/\($0.id)") }
             }
-            // Find the processes outside the task that holds the GPU. A PID that is missing from
-            // our `/proc` may belong to that task, so it does not count.
+            // Find the processes outside the tasks that hold the GPU. A PID that is missing from
+            // our `/proc` may belong to such a task, so it does not count.
             let outsiders = processes.filter { process in
-                tasks[entry.device].map {
-                    !$0.contains(process.id) && Files.exists("/proc/\(process.id)")
+                containers.map {
+                    !$0.values.joined().contains(process.id) && Files.exists("/proc/\(process.id)")
                 } ?? true
             }.sorted { $0.usedBytes ?? 0 > $1.usedBytes ?? 0 }
-            let unknown = tasks[entry.device] == nil ? card.usedBytes ?? 0 : 0
-            reading.isBusy =
-                outsiders.reduce(0) { $0 + ($1.usedBytes ?? unknown) } > (card.memoryBytes ?? .max)
-                / Self.busyDivisor
+            let unknown = containers == nil ? card.usedBytes ?? 0 : 0
+            let outside = outsiders.reduce(0) { $0 + ($1.usedBytes ?? unknown) }
+            reading.isBusy = outside > (card.memoryBytes ?? .max) / Self.busyDivisor
+            let others = failure == nil ? Self.unlistedBytes(on: card) : 0
+            reading.outsideMebibytes = UInt32(clamping: (outside + others) >> 20)
+            reading.taskMebibytes = (containers ?? [:]).compactMapValues { ids in
+                let sizes = processes.filter {
+                    ids.contains($0.id) && Files.exists("/proc/\($0.id)")
+                }
+                .compactMap(\.usedBytes)
+                return sizes.isEmpty ? nil : UInt32(clamping: sizes.reduce(0, +) >> 20)
+            }
             reading.outsiders = outsiders.prefix(Self.outsidersMax).map(Self.describe).joined(
                 separator: ", ")
             return reading
@@ -189,6 +201,14 @@ package struct GPUCensus: Sendable {
                 ? MachineFault(.gpuDriverMismatch) : MachineFault(.gpuDriverFailing, failure)
         }
         return offersCard && !GPUDriver.hasUVMNode ? MachineFault(.gpuUVMMissing) : nil
+    }
+
+    /// The memory that no compute process accounts for, such as a desktop's.
+    private static func unlistedBytes(on card: DriverReport.Card) -> UInt64 {
+        let sizes = card.processes.compactMap(\.usedBytes)
+        guard let used = card.usedBytes, sizes.count == card.processes.count else { return 0 }
+        let rest = used - min(used, sizes.reduce(0, +))
+        return rest > (card.memoryBytes ?? .max) / idleDivisor ? rest : 0
     }
 
     private static func names(_ word: String, _ index: Int, _ uuid: String) -> Bool {
