@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 import magpie
+from magpie._project import Project
 
 
 @pytest.fixture
@@ -89,6 +90,15 @@ def test_the_file_outranks_the_default_core_and_an_argument_outranks_the_file(to
         with magpie.Executor(1, **options) as cluster:
             task = cluster.submit(os.getenv, "MAGPIE_TASK_ID").result()
         assert client.status(task).json["spec"]["cpus"] == cores
+
+
+@pytest.mark.parametrize(
+    ("line", "options"), [("gpus = 1", {"gpu_memory": "8G"}), ('gpu-memory = "8G"', {"gpus": 1})]
+)
+def test_a_gpu_argument_replaces_the_other_gpu_key_of_the_file(top, client, line, options):
+    (top / "magpie.toml").write_text(f"cpus = 2\n{line}\n")
+    found = Project.find(client.command_line("init")[0], options)
+    assert found.with_defaults(options) == {"cpus": "2", **options}
 
 
 def test_here_false_ignores_the_project(top, client):

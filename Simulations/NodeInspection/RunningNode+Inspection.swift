@@ -23,7 +23,7 @@ extension RunningNode {
             // A node loads its table only once it has started.
             guard node.lifecycle.phase != .starting else { return ([:], [:]) }
             let held = node.table.records.filter { $0.state == .claimed || $0.state == .running }
-            let recounted = held.map { (QueueKey($0.spec).submitter, $0.spec.resources) }
+            let recounted = held.map { (QueueKey($0.spec).submitter, $0.charge) }
             return (
                 node.dispatcher.scheduler.holders.shares.reserved,
                 Dictionary(recounted, uniquingKeysWith: +)

@@ -16,8 +16,8 @@ import Testing
         #expect(spec.resources.gpuMebibytes == 0 && spec.resources.counts["gpu"] == 2)
     }
 
-    @Test(arguments: [(300, "--gpu-memory 1G"), (6_144, "--gpu-memory 8G"), (70_000, "--gpus 1")])
-    func `the advised size leaves a margin, and fits the card`(peak: UInt64, option: String) {
-        #expect(Resources.gpuOption(forPeak: peak, onCard: 81_920) == option)
+    @Test(arguments: [(300, "1G"), (6_144, "8G"), (70_000, "81559M")])
+    func `the advised size leaves a margin, and fits the card`(peak: UInt64, size: String) {
+        #expect(Resources.gpuPart(forPeak: peak, onCard: 81_559) == size)
     }
 }

@@ -196,6 +196,7 @@ import Testing
         var progress = ArrayProgressView(
             members: 1, chunks: 1, counts: [:], failedIndices: "1", stopReason: "r")
         (progress.retryOf, progress.omittedMembers, progress.failedOn) = ([], 1, "n")
+        progress.gpuPeak = GPUUsageView(GPUUsage(names: []))
         var chunk = ChunkView(number: 0, indices: "1", state: "failed")
         (chunk.failedIndices, chunk.exitCode) = ("1", 1)
         (chunk.node, chunk.outputs, chunk.attempt) = ("n", OutputsView(), 2)

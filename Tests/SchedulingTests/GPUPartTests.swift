@@ -169,7 +169,7 @@ import Testing
         #expect(lab.cluster.starts.dropFirst(4).map(\.id.task) == [FileCluster.task(urgent)])
     }
 
-    /// Keeps two cards full of parts that run for 100 s, and submits a whole-card task.
+    /// Keeps two cards full of parts that run for 40 to 100 s, and submits a whole-card task.
     ///
     /// - Returns: Its wait in seconds, and how many parts started meanwhile; `nil` if it starves.
     private func waitBehindStream(withNotebook: Bool = false, mutation: NodeMutation? = nil) throws
@@ -190,7 +190,7 @@ import Testing
                 return (second - 150, ends.count - countBefore)
             }
             for start in lab.cluster.starts where start.id != notebook {
-                if ends[start.id] == nil { ends[start.id] = second + 100 }
+                if ends[start.id] == nil { ends[start.id] = second + 100 - ends.count * 37 % 61 }
                 if ends[start.id] == second { lab.cluster.end(start) }
             }
         }

@@ -8,6 +8,8 @@ from typing import Any
 
 from ._options import Option
 
+_GPU_OPTIONS = ("gpus", "gpu_memory")
+
 
 class Project:
     """A project as the client reports it. Only the client reads `magpie.toml` and ignore rules."""
@@ -20,7 +22,7 @@ class Project:
         #: The data sets in `magpie.toml`.
         self.data: list[str] = summary["options"].get("data", [])
         #: The options in `magpie.toml` that take one value.
-        self.defaults: dict[str, Option] = {
+        self._defaults: dict[str, Option] = {
             name.replace("-", "_"): values[0] if values else True
             for name, values in summary["options"].items()
             if name not in ("data", "resource", "volume")
@@ -32,6 +34,12 @@ class Project:
             return None
         summary = _ask(program, Path.cwd())
         return cls(program, summary) if summary.get("exists") else None
+
+    def with_defaults(self, options: Mapping[str, Option]) -> dict[str, Option]:
+        """Adds the options in `magpie.toml`; `gpus` and `gpu_memory` replace each other."""
+        replaced = _GPU_OPTIONS if any(name in options for name in _GPU_OPTIONS) else ()
+        kept = {name: value for name, value in self._defaults.items() if name not in replaced}
+        return {**kept, **options}
 
     def excluded(self) -> set[str]:
         """The paths that exist now, and are not sent."""

@@ -71,7 +71,7 @@ class Executor(concurrent.futures.Executor):
         options = with_project_switch(options)
         project = Project.find(Client().command_line("init")[0], options)
         if project:
-            options = {**project.defaults, **options}
+            options = project.with_defaults(options)
         options = with_defaults(options)
         self._cluster = Cluster(node, options)
         _check(options, self._cluster)

@@ -1,5 +1,5 @@
 import Cluster
-package import Model
+import Model
 import NodeInspection
 
 /// Runs small and whole-card tasks on two nodes with two GPUs of 80 GB each, with the real core.

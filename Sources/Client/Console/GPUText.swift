@@ -75,21 +75,27 @@ package enum GPUText {
 
     /// Which size to ask for, if a task has exceeded its part or left most of a whole GPU unused.
     package static func advice(for task: TaskView, now: [GPUView] = []) -> String? {
-        guard let usage = task.gpus, let card = usage.cardMemory,
+        guard let usage = task.array?.gpuPeak ?? task.gpus, let card = usage.cardMemory,
             let peak = usage.memoryPeak ?? now.first?.used
         else { return nil }
-        let option = Resources.gpuOption(forPeak: peak >> 20, onCard: UInt32(clamping: card >> 20))
-        if let part = task.spec?.gpuMemory {
-            return peak > part
-                ? "it has used more than its part of the GPU; ask for \(option)" : nil
+        let option = "--gpu-memory \(part(forPeak: peak, onCard: card))"
+        let subject = task.array == nil ? "it" : "its largest member"
+        if let asked = task.spec?.gpuMemory {
+            return peak > asked
+                ? "\(subject) has used more than its part of the GPU; ask for \(option)" : nil
         }
         // A task that failed may not have reached its peak, and an idle card has some memory in use.
         guard task.state == .complete, task.ranks == nil, peak < card / 4,
             peak >> 20 >= Resources.gpuParts.lowerBound
         else { return nil }
         return
-            "it used \(UsageText.short(peak)) of the GPU's \(UsageText.short(card)); with \(option) "
+            "\(subject) used \(UsageText.short(peak)) of the GPU's \(UsageText.short(card)); with \(option) "
             + "in place of --gpus 1, several such tasks share a card"
+    }
+
+    /// The `--gpu-memory` to advise for a peak, in bytes.
+    package static func part(forPeak peak: UInt64, onCard card: UInt64?) -> String {
+        Resources.gpuPart(forPeak: peak >> 20, onCard: card.map { UInt32(clamping: $0 >> 20) })
     }
 
     private static func ratio(_ used: UInt64?, _ total: UInt64?) -> String {

@@ -10,6 +10,8 @@ package struct ArrayProgressView: Codable, Hashable, Sendable {
     package var failedIndices: String?
     /// The nodes and GPUs where array members failed, as text; only in single-task replies.
     package var failedOn: String?
+    /// The GPU use of the chunk with the highest peak of memory, once the array has ended.
+    package var gpuPeak: GPUUsageView?
     /// Why no more chunks start, if the array was stopped before its last one.
     package var stopReason: String?
     /// For a retry, the earlier arrays whose successful results it reuses, oldest first.
@@ -21,6 +23,7 @@ package struct ArrayProgressView: Codable, Hashable, Sendable {
         case members, chunks, counts
         case failedIndices = "failed_indices"
         case failedOn = "failed_on"
+        case gpuPeak = "gpu_peak"
         case stopReason = "stop_reason"
         case retryOf = "retry_of"
         case omittedMembers = "omitted_members"

@@ -76,7 +76,9 @@ extension OptionType<UInt32, UInt32> {
                     "\(text) is not supported, since the node chooses the GPUs; give a number, or "
                         + "a model and a number, such as a100:2")
             }
-            if let share = Double(text), share > 0, share != share.rounded() {
+            if UInt32(text) == nil, text.first?.isNumber == true || text.first == ".",
+                !text.allSatisfy(\.isNumber)
+            {
                 throw InvalidInput(
                     "\(text) is not a valid count; for a part of a GPU, give its size instead, as in "
                         + "--gpu-memory 10G")
@@ -93,9 +95,17 @@ extension OptionType<UInt64, UInt32> {
         let (least, most) = (
             Resources.gpuParts.lowerBound, UInt64(Resources.gpuParts.upperBound) << 20
         )
-        return OptionType<UInt64, UInt64>.size(in: UInt64(least) << 20...most).converted(
+        var type: Self = OptionType<UInt64, UInt64>.size(in: UInt64(least) << 20...most).converted(
             read: { UInt32(($0 + (1 << 20 - 1)) >> 20) }, show: { $0 == 0 ? nil : UInt64($0) << 20 }
         )
+        type.parse = { [parse = type.parse] (values) throws(InvalidInput) in
+            if let number = Double(values[0]), number > 0, number < Double(UInt64(least) << 20) {
+                let example = number < 1 ? "10G" : values[0] + (number < Double(least) ? "G" : "M")
+                throw InvalidInput("\(values[0]) has no unit; give a size such as \(example)")
+            }
+            return try parse(values)
+        }
+        return type
     }()
 }
 
@@ -136,7 +146,8 @@ extension SpecView {
         }
         if spec.resources.gpuMebibytes > 0, spec.ranks != nil || nodes != nil {
             throw InvalidInput(
-                field: "gpu_memory", "a task with --nodes needs whole GPUs; use --gpus instead")
+                field: "gpu_memory",
+                "a task with --nodes needs whole GPUs; give --gpus instead, or --gpus 0 for none")
         }
         guard spec.resources.counts.entries.count <= ResourceCounts.countMax else {
             throw InvalidInput(field: "resources", InvalidInput.tooManyResources.cause)

@@ -152,9 +152,8 @@ extension Ineligibility {
         case .lacksResource(let wanted, _):
             "add a node that has \(wanted.count) of the resource \(wanted.name)"
         case .lacksGPUMemory(_, offered: 0):
-            "ask for a whole GPU with --gpus 1 (a part needs an NVIDIA card of known memory, without "
-                + "MIG or exclusive mode)"
-        case .lacksGPUMemory: "request less with --gpu-memory, or a whole GPU with --gpus 1"
+            "add a node with an NVIDIA card that reports its memory, without MIG or exclusive mode"
+        case .lacksGPUMemory: "request less with --gpu-memory"
         case .volumeForbidden(let path), .rootfsForbidden(let path):
             restart(with: "allow-volume", path)
         case .otherArchitecture(_, let wanted): "add a node with the architecture \(wanted)"

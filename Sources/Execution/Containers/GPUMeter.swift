@@ -61,6 +61,8 @@ struct GPUMeter: Sendable {
     }
 
     private func option(for part: GPUReading.Part) -> String {
-        Resources.gpuOption(forPeak: UInt64(part.usedMebibytes ?? 0), onCard: usage?.cardMebibytes)
+        "--gpu-memory "
+            + Resources.gpuPart(
+                forPeak: UInt64(part.usedMebibytes ?? 0), onCard: usage?.cardMebibytes)
     }
 }

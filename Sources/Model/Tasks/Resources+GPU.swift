@@ -40,11 +40,11 @@ extension Resources {
         (gpuMebibytes, gpuShare) = (mebibytes, mebibytes == 0 ? 0 : Self.wholeGPU)
     }
 
-    /// The option to advise for a program with this peak of GPU memory: a quarter more, in whole GiB.
-    package static func gpuOption(forPeak mebibytes: UInt64, onCard card: UInt32?) -> String {
+    /// The `--gpu-memory` to advise for this peak, in MiB: a quarter more in whole GiB, or the card.
+    package static func gpuPart(forPeak mebibytes: UInt64, onCard card: UInt32?) -> String {
         let gibibytes = (min(mebibytes, UInt64(UInt32.max)) * 5 / 4 + 1_023) >> 10
-        return gibibytes << 10 > UInt64(card ?? .max)
-            ? "--gpus 1" : "--gpu-memory \(max(gibibytes, 1))G"
+        let part = min(max(gibibytes, 1) << 10, UInt64(card ?? .max))
+        return part.isMultiple(of: 1_024) ? "\(part >> 10)G" : "\(part)M"
     }
 
     /// Formats a size of GPU memory, such as `8G`.

@@ -260,7 +260,7 @@ struct PlacementReport {
 
     /// The node's `gpuBusy` fault (programs outside Magpie occupy GPUs), if the task needs GPUs.
     private func busyGPUs(on member: NodeStatus) -> MachineFault? {
-        guard record.spec.resources.counts[ResourceCounts.gpu] > 0 else { return nil }
+        guard record.spec.resources.usesGPU else { return nil }
         return member.faults.first { $0.kind == .gpuBusy }
     }
 

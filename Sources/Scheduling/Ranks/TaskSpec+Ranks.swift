@@ -17,6 +17,7 @@ extension TaskSpec {
                 arrayRole != nil,
                 "--nodes can't be used with an array; submit one task for each member"
             ),
+            (resources.gpuMebibytes > 0, "a task with --nodes needs whole GPUs; use --gpus"),
             (isPreemptible, "a task with --nodes can't be preempted; omit --preemptible"),
             (
                 onPartition == .wait,

@@ -114,12 +114,8 @@ struct Submission: Sendable {
             throw Refusal(
                 .invalid, "a preemptible task must be able to run again; omit --restart never")
         }
-        guard
-            spec.resources.gpuMebibytes == 0
-                || spec.resources.counts[ResourceCounts.gpu] == 0 && spec.ranks == nil
-        else {
-            throw Refusal(.invalid, "--gpu-memory cannot be combined with --gpus or --nodes")
-        }
+        guard spec.resources.gpuMebibytes == 0 || spec.resources.counts[ResourceCounts.gpu] == 0
+        else { throw Refusal(.invalid, "--gpu-memory can't be used with --gpus; omit one of them") }
         guard spec.encoded.count <= TaskSpec.sizeBytesMax else {
             throw Refusal(
                 .invalid,

@@ -31,6 +31,7 @@ runs_ten_at_once() {
     sweep=$(hold 6000 --gpu-memory 8G --constraint gpu=a100 --grid seed=1-12)
     await "ten members run" has_parts gpu1 '10 parts, 80G'
     await "their use shows" says 0 "^gpu1 +0 +part +5.8G/8G +- +task $sweep.*of root" client nodes --gpus
+    says 0 '10 parts' client nodes --gpus
     said_times 10 ' part '
     client cancel "$sweep"
     prints 'false true 2147483648 /dev/nvidia0' client run --gpu-memory 2G --constraint gpu=a100 sh -c \
@@ -66,12 +67,16 @@ counts_real_use() {
     await "so is its neighbour" says 0 '^magpie: another task on this GPU uses 16G' client logs "$neighbour"
     says 0 "16G/8G .*$greedy.*over its part" client nodes --gpus
     says 0 ' 40% +1.0 GiB$' client stats "$neighbour"
-    waits_because 'no GPU has 8G free|no node has' --gpu-memory 8G --constraint gpu=a100 true
-    says 0 'gpu1 .*no GPU has 8G free' client -N ssh://root@gpu1 why "$task"
+    waits_because 'no node has room.*python3 .PID 1.' --gpu-memory 8G --constraint gpu=a100 true
     rm "$lab/gpu1/usr/share/gpus/0"
     client wait "$task"
     client cancel "$greedy" "$neighbour"
     await "status gives the size" says 0 'more than its part of the GPU; ask for --gpu-memory 20G' client status "$greedy"
+    says 1 'with more GPU memory: client retry --gpu-memory 4G' client run --gpu-memory 1G --constraint gpu=a100 bash -c \
+        '(exec -a gpu-3000 sleep 600) & until test -e /usr/share/gpus/fail; do sleep 1; done; exit 1' &
+    await "it is over its part" says 0 '2.9G/1G' client nodes --gpus
+    driver_says gpu1 fail ''
+    wait $!
 }
 
 suggests_a_part() {
@@ -85,7 +90,12 @@ suggests_a_part() {
     driver_says gpu1 go ''
     client wait "$whole"
     says 0 'it used 6G of the GPU.s 80G; with --gpu-memory 8G in place of --gpus 1' client status "$whole"
-    says 0 'replaces --gpus 1' client retry --gpu-memory 8G "$whole"
+    whole=$(client run -d --gpus a100:1 --array 1-2 sleep 6)
+    client wait "$whole"
+    says 0 'its largest member used 6G' client status "$whole"
+    says 1 failed client run --name needs-part --gpus a100:1 printenv MAGPIE_GPU_MEMORY
+    says 0 'replaces --gpus 1' client retry --gpu-memory 8G needs-part
+    client wait "$(grep -m1 -oE '^[0-9a-f-]{36}$' <<<"$said")"
 }
 
 reads_project_key() {
@@ -109,7 +119,7 @@ case_parts() {
     check "ten members share a card, and frameworks are told not to take all of it" runs_ten_at_once
     check "two cards with 6 GB free take no task of 10, also after a restart" counts_through_restart
     check "outside programs and overuse count, and the tasks are told" counts_real_use
-    check "status suggests a part after a small whole-card task, and retry takes it" suggests_a_part
+    check "status suggests a part after a small whole-card task, and a retry can take one" suggests_a_part
     check "magpie.toml can ask for a part, and --gpus replaces it" reads_project_key
     check "a card in exclusive mode takes no part" spares_exclusive_cards
     check "down leaves nothing" deletes_all

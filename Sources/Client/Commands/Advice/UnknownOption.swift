@@ -110,6 +110,8 @@ struct UnknownOption {
             return "--\(own)" + (value.first?.isNumber == true ? " \(Shell.quoted(value))" : "")
         case ("--gres", _) where fields.first == "gpu":
             return "--gpus \(fields.last.flatMap { UInt32($0) } ?? 1)"
+        case ("--gres", _) where ["shard", "mps"].contains(fields.first):
+            return "--gpu-memory, with a size such as 10G"
         case (_, "resource"): return "--resource NAME=COUNT"
         case (_, "after"): return "--after, --after-any or --after-failure, with the tasks' IDs"
         case (_, "constraint"): return "--constraint KEY=VALUE, with a label of the nodes"

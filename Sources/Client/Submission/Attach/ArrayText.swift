@@ -38,7 +38,10 @@ package enum ArrayText {
         }
         if let places = array.failedOn {
             lines.append("failed on: \(places)")
-            if task.spec?.gpus != nil || task.spec?.gpuMemory != nil {
+            // If no member has completed anywhere, the program is the likelier cause.
+            if task.spec?.gpus != nil || task.spec?.gpuMemory != nil,
+                array.counts["complete"] ?? 0 > 0
+            {
                 lines.append(
                     "to take a faulty card out: client cluster up NODE --set exclude-gpu+=INDEX")
             }

@@ -8,6 +8,8 @@ import Model
 package struct RetryAdvice {
     private var memoryBytes: UInt64?
     private var timeoutSeconds: Double?
+    /// The `--gpu-memory` for a task that has exceeded its part.
+    private var gpuPart: String?
     /// The indices of the examined array members that ran out of memory.
     private var killedMembers: [String] = []
 
@@ -20,6 +22,14 @@ package struct RetryAdvice {
     /// Looks up why a task failed; if the cause cannot be found, there is no advice.
     package init(for task: TaskView, _ connection: Connection) async {
         guard task.state == .failed else { return }
+        if let part = task.spec?.gpuMemory, task.spec?.stdin != true {
+            // Only an array's own status has the peak of its members.
+            let usage =
+                task.array == nil ? task.gpus : try? await connection.task(task.id).array?.gpuPeak
+            if let peak = usage?.memoryPeak, peak > part {
+                gpuPart = GPUText.part(forPeak: peak, onCard: usage?.cardMemory)
+            }
+        }
         let failed = task.array?.failedIndices.flatMap { try? IndexRanges($0).indices }
         var ids = failed?.prefix(Self.membersMax).map { "\(task.id)_\($0)" } ?? []
         if task.array == nil, task.outOfMemory || task.has(.timedOut) { ids = [task.id] }
@@ -34,8 +44,11 @@ package struct RetryAdvice {
 
     /// The suggested options, as command-line arguments.
     package var options: [String] {
-        (memoryBytes.map { ["--memory", Quantities.text(bytes: $0)] } ?? [])
-            + (timeoutSeconds.map { ["--timeout", Self.text(seconds: $0)] } ?? [])
+        let values: KeyValuePairs<String, String?> = [
+            "--memory": memoryBytes.map(Quantities.text(bytes:)), "--gpu-memory": gpuPart,
+            "--timeout": timeoutSeconds.map(Self.text(seconds:)),
+        ]
+        return values.flatMap { name, value in value.map { [name, $0] } ?? [] }
     }
 
     /// Names the array members that ran out of memory; `nil` if none did.
@@ -60,8 +73,11 @@ package struct RetryAdvice {
 
     /// The retry hint for a task that is not an array; `nil` unless it ended by hitting a limit.
     package func line(for task: TaskView) -> String? {
-        let more = [memoryBytes.map { _ in "memory" }, timeoutSeconds.map { _ in "time" }]
-            .compactMap { $0 }
+        let more = [
+            memoryBytes.map { _ in "memory" }, gpuPart.map { _ in "GPU memory" },
+            timeoutSeconds.map { _ in "time" },
+        ]
+        .compactMap { $0 }
         return more.nonEmpty.map {
             "to run it again with more \($0.joined(separator: " and ")): \(command(for: task))"
         }

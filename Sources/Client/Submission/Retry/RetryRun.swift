@@ -164,7 +164,7 @@ package struct RetryRun {
             ends[dependent.id] = try await end(of: dependent, until: deadline)
             found.append(dependent)
         }
-        if found.isEmpty { Output.notice("no task has ended because task \(task.id) did") }
+        if found.isEmpty { Output.notice("task \(task.id) has no dependents to run again") }
         return found
     }
 

@@ -116,6 +116,9 @@ struct TaskController: Sendable {
             view.array?.failedOn = FailurePlaces(results, isWhole: task.state.isTerminal).text(
                 Dictionary(try await driver.read { $0.memberNames }) { $1 })
         }
+        if task.state.isTerminal, task.spec.resources.usesGPU {
+            view.array?.gpuPeak = results.gpuPeak.map(GPUUsageView.init)
+        }
         return view.naming(
             failures: try await driver.read { $0.members(of: task.id, in: [.failed, .lost]) })
     }
