@@ -63,7 +63,9 @@ extension World {
             }
             for (id, part) in liveParts(on: device, of: machine) {
                 let isGreedy = isSafetyPhase && id.token.index.isMultiple(of: 5)
-                reading.taskMebibytes[id] = isGreedy ? 2 * part : part / 2
+                // In every other run, the remaining tasks have yet to allocate their memory.
+                let usual = scenario.seed.isMultiple(of: 2) ? part / 2 : 0
+                reading.taskMebibytes[id] = isGreedy ? 2 * part : usual
             }
             return reading
         }

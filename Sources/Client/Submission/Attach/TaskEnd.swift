@@ -35,11 +35,11 @@ package enum TaskEnd {
                 "to run the members that are not complete again: \(advice.command(for: task))")
         } else if let words = words(on: task) {
             Output.notice("\(subject) \(words)")
-            Output.notice(advice.line(for: task))
         }
         if task.state == .failed, task.ranks == nil, let gpus = task.gpus, let node = task.node {
             Output.notice("\(subject) failed on node \(node), \(gpus.text)")
         }
+        if task.array == nil { Output.notice(advice.line(for: task)) }
         if let text = task.unreportedText { Output.notice(text) }
         if task.has(.programMissing) { Output.notice(RunLine.shellHint(for: task)) }
         switch task.state {
