@@ -222,7 +222,7 @@ import Testing
     }
 }
 
-/// Nodes with GPUs of given sizes in GiB. A task with a part of 0 asks for a whole card.
+/// Nodes with GPUs of given sizes in GiB; a task with a part of 0 asks for a whole card.
 private final class Lab {
     let cluster: FileCluster
     let devices: [Device]

@@ -21,7 +21,7 @@ struct PartWorkload {
     /// Seeds a separate generator, so that runs without parts are unaffected.
     init(seed: UInt64) { random = SeededGenerator(seed: seed ^ 0x6770_755F_7061_7274) }
 
-    /// A GPU's memory, in MiB. Every daemon with GPUs offers a large one.
+    /// A GPU's memory, in MiB; every daemon with GPUs offers a large one.
     static func mebibytes(of device: Device) -> UInt32 {
         device == DeviceWorkload.installed[0] ? 24 << 10 : 80 << 10
     }

@@ -132,8 +132,8 @@ struct PlacementReport {
                 ? nil
                 : "cancel the task, and ask for a model that the nodes have: \(NameList(known.sorted()))",
             unnamed.map(\.name).min().map {
-                "see 'client nodes --gpus': the cards of \($0) differ or have no known model, so ask for a count "
-                    + "alone, or leave the odd ones out (client cluster up \($0) --set exclude-gpu=INDEX)"
+                "see 'client nodes --gpus': the cards of \($0) differ or have no known model, so ask for "
+                    + "no model, or leave the odd ones out (client cluster up \($0) --set exclude-gpu=INDEX)"
             },
         ].compactMap { $0 }
         return remedies.isEmpty ? nil : remedies.joined(separator: "; or ")
