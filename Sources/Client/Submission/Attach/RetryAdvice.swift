@@ -22,13 +22,9 @@ package struct RetryAdvice {
     /// Looks up why a task failed; if the cause cannot be found, there is no advice.
     package init(for task: TaskView, _ connection: Connection) async {
         guard task.state == .failed else { return }
-        if let part = task.spec?.gpuMemory, task.spec?.stdin != true {
-            // Only an array's own status has the peak of its members.
-            let usage =
-                task.array == nil ? task.gpus : try? await connection.task(task.id).array?.gpuPeak
-            if let peak = usage?.memoryPeak, peak > part {
-                gpuPart = GPUText.part(forPeak: peak, onCard: usage?.cardMemory)
-            }
+        // Only a task's own status has its spec, and an array's the peak of its members.
+        if task.array != nil || task.gpus != nil, let whole = try? await connection.task(task.id) {
+            notePart(whole)
         }
         let failed = task.array?.failedIndices.flatMap { try? IndexRanges($0).indices }
         var ids = failed?.prefix(Self.membersMax).map { "\(task.id)_\($0)" } ?? []
@@ -95,6 +91,13 @@ package struct RetryAdvice {
             memoryBytes = max(
                 memoryBytes ?? 0, 1 << (UInt64.bitWidth - (peak + peak / 4).leadingZeroBitCount))
         }
+    }
+
+    private mutating func notePart(_ task: TaskView) {
+        guard let part = task.spec?.gpuMemory, task.spec?.stdin != true,
+            let usage = task.array?.gpuPeak ?? task.gpus, let peak = usage.memoryPeak, peak > part
+        else { return }
+        gpuPart = GPUText.part(forPeak: peak, onCard: usage.cardMemory)
     }
 
     private static func text(seconds: Double) -> String {
