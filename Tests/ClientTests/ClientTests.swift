@@ -173,6 +173,17 @@ import Testing
         #expect(ClientCommand.withNodeBehindCommand(["run", "ls"]) == ["run", "ls"])
         #expect(ClientCommand.withNodeBehindCommand([]) == [])
     }
+
+    @Test(arguments: [
+        "nodes accept x", "notify set https://example.org/a", "notify test", "limits list",
+        "image ls", "data ls", "schedule ls",
+    ])
+    func `the node may be named before a nested command`(line: String) throws {
+        let words = line.components(separatedBy: " ")
+        let moved = ClientCommand.withNodeBehindCommand(["-N", "h:1"] + words)
+        #expect(moved == words.prefix(2) + ["-N", "h:1"] + words.dropFirst(2))
+        _ = try ClientCommand.parseAsRoot(moved)
+    }
 }
 
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct ExitCodeTests {

@@ -135,11 +135,11 @@ extension ClientCommand {
         guard count > 0, words.count > count else { return words }
         let rest = words.dropFirst(count)
         // In a nested command such as `image ls`, put `--node` after the subcommand.
+        let command = configuration.subcommands.map { $0.configuration }.first {
+            $0.commandName == rest.first
+        }
         let isNested =
-            rest.first == "nodes"
-            && ["list", "drain", "resume", "forget", "evict"].contains(rest.dropFirst().first)
-            || ["data", "image", "limits", "schedule", "slurm"].contains(rest.first)
-                && rest.dropFirst().first?.hasPrefix("-") == false
+            command?.subcommands.isEmpty == false && rest.dropFirst().first?.hasPrefix("-") == false
         let names = isNested ? 2 : 1
         return Array(rest.prefix(names)) + words.prefix(count) + rest.dropFirst(names)
     }
