@@ -51,7 +51,7 @@ import Testing
         Broken(mutation: .node(.trustsReportedEnds), message: "no client canceled it"),
         Broken(
             mutation: .node(.takesUnknownParentAsCollected),
-            run: Run(seed: 59, faults: [.partition, .crash, .loss, .reset]),
+            run: Run(faults: [.reset, .delay, .reordering, .clog], tasks: 80),
             message: "no attempt failed with 125"),
         Broken(
             mutation: .node(.endsArrayOnFlag), run: Run(tasks: 10, hasHugeArray: true),

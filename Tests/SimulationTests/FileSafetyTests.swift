@@ -90,8 +90,7 @@ import Testing
     }
 
     @Test(arguments: [
-        (NodeMutation.stopsLargestTask, "although it no longer grows"),
-        (.stopsBeforeEvicting, "before it had evicted what can be made again"),
+        (NodeMutation.stopsBeforeEvicting, "before it had evicted what can be made again"),
         (.removesTooManyFiles, "lost more files than"),
         (.evictsAnySnapshot, "the newest or being read"),
     ])
@@ -103,6 +102,21 @@ import Testing
         }
         let found = violations.first { _ in true }
         #expect(found?.contains(message) == true, "\(found ?? "nothing")")
+    }
+
+    @Test func `stopping the largest task instead of the growing one is noticed`() throws {
+        // One task must rest while another writes, on a disk that results have not yet filled.
+        func run(_ seed: UInt64, _ mutation: Mutation?) -> String? {
+            var scenario = Self.scenario(seed, nodes: 1, tasks: 8, faults: [], seconds: 5)
+            (scenario.hasSmallDisks, scenario.longTaskShare) = (true, 1)
+            scenario.mutation = mutation
+            return World.run(scenario).violation?.message
+        }
+        let seed = try #require(
+            (1...200 as ClosedRange<UInt64>).first {
+                run($0, .node(.stopsLargestTask))?.contains("although it no longer grows") == true
+            })
+        #expect(run(seed, nil) == nil)
     }
 
     private static let isThorough =

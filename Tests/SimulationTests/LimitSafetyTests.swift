@@ -31,6 +31,8 @@ import Testing
             var scenario = Self.scenario(seed)
             (scenario.faultKinds, scenario.isSwarm) = ([], false)
             scenario.mutation = .node(mutation)
+            // With fewer tasks, a submitter seldom reaches a limit of unfinished ones.
+            if mutation == .ignoresTaskLimit { scenario.taskCount = 150 }
             violation = World.run(scenario).violation
         }
         #expect(violation?.message.contains(message) == true)
