@@ -14,7 +14,9 @@ function addGPUs(task) {
   Response.prototype.json = async function withGPUs() {
     const answer = await json.call(this);
     if (this.url.endsWith("/overview")) {
-      const parts = [{ task, submitter: "ana", memory: 2 ** 33, used: 2 ** 31 }, { task, memory: 2 ** 30, used: 2 ** 32 }];
+      const parts = [
+        { task, submitter: "ana", memory: 2 ** 33, used: 2 ** 31 }, { task, memory: 2 ** 30, used: 2 ** 32 },
+      ];
       answer.nodes[0].gpus = [
         held, { name: "1", outside: "<b>x</b>", busy: true }, { name: "2", busy: false }, { ...held, name: "3", parts },
       ];
