@@ -100,11 +100,15 @@ import Testing
         #expect(try await simulate(["run"] + options + ["--seed", seed]).code == 0)
     }
 
-    @Test(.slow) func `a failing seed prints the command that replays it`() async throws {
+    private static let gpuOptions = ["--gpu-parts", "--whole-gpus"]
+
+    @Test(.slow, arguments: gpuOptions)
+    func `a failing seed prints the command that replays it`(gpuOption: String) async throws {
         let options = [
             "--nodes", "4", "--tasks", "25", "--faults", "crash,drift", "--span", "20",
             "--long-tasks", "0.25", "--profile", "lan", "--signatures", "ed25519", "--mutation",
             "repeatsToken", "--unguarded", "--untimed", "--unpaused", "--ranks", "--small-disks",
+            gpuOption,
         ]
         let help = try await simulate(["run", "--help"]).output
         let isOfWord = { (letter: Character) in letter.isLetter || letter == "-" }
@@ -112,7 +116,8 @@ import Testing
             // Check that `options` has every option that affects a run, so that this test notices
             // any that the printed replay command omits.
             let isOfTheRun = !["--seed", "--seeds", "--trace", "--help"].contains(word)
-            #expect(!isOfTheRun || options.contains(String(word)), "\(word) is not replayed")
+            let isTried = (options + Self.gpuOptions).contains(String(word))
+            #expect(!isOfTheRun || isTried, "\(word) is not replayed")
         }
         let many = try await simulate(["run"] + options + ["--seed", "3", "--seeds", "2"])
         #expect(many.code == 1)
@@ -121,6 +126,7 @@ import Testing
             return line[mark.upperBound...].split(separator: " ").map(String.init)
         }
         let words = try #require(replays.first)
+        #expect(words.contains(gpuOption))
         let replay = try await run(words[0], Array(words.dropFirst()))
         #expect(replay.code == 1)
         #expect(replay.output.contains(" ← "))
