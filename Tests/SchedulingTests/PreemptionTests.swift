@@ -151,6 +151,29 @@ import Testing
         #expect(try #require(busy.secondsUntilStart(of: next, within: 50)) > 25)
     }
 
+    @Test func `a preemption is not reversed while its victim is still stopping`() throws {
+        let busy = try BusyCluster(2, isHasty: true)
+        busy.stopTime = .seconds(20)
+        func task(by submitter: String) -> TaskSpec {
+            var spec = BusyCluster.task(by: submitter, isPreemptible: true, on: 0)
+            spec.grace = .seconds(30)
+            return spec
+        }
+        let large = try busy.launch(BusyCluster.task(cores: 4, on: 1))
+        for submitter in ["ben", "ben", "ana", "ana"] { try busy.launch(task(by: submitter)) }
+        busy.submit(task(by: "ben"))
+        busy.run(for: 30) { !busy.victims.isEmpty }
+        try #require(busy.victims.count == 1)
+        busy.run(for: 1)
+        busy.stopTime = .zero
+        _ = busy.cluster.reply(0, .cancel(large))
+        busy.run(for: 2)
+        try busy.launch(BusyCluster.task(cores: 4, by: "ben", on: 1))
+        busy.submit(task(by: "ana"))
+        busy.run(for: 12)
+        #expect(busy.victims.count == 1)
+    }
+
     @Test(.slow, arguments: [false, true])
     func `nodes that all see 6:2 make it 4:4`(isArray: Bool) throws {
         let busy = try BusyCluster(4, isHasty: true)

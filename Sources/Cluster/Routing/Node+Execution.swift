@@ -21,7 +21,9 @@ extension Node {
             case .measure(let query, let id): emit(.measure(query, id))
             case .execSession(let query, let id, let key, let command):
                 emit(.execSession(query, id, key, command))
-            case .preempted(let preemption): emit(.observe(.preempted(preemption)))
+            case .preempted(let preemption):
+                dispatcher.scheduler.preempted(preemption, replica.table, at: wallTime)
+                emit(.observe(.preempted(preemption)))
             case .stageEnded(let stage, let id, let time):
                 emit(.observe(.stageEnded(stage, id, time)))
             case .supervisor(let command): supervisor(command)

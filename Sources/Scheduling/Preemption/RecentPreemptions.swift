@@ -1,7 +1,8 @@
+import Execution
 import Model
 import Table
 
-/// The cluster's recent preemptions, according to the task table.
+/// The cluster's recent preemptions, according to the task table, and those that this node has begun.
 ///
 /// They are tracked to keep two submitters from preempting each other in turn as their dominant
 /// shares fluctuate.
@@ -27,6 +28,15 @@ struct RecentPreemptions: Sendable {
         guard stops.count > Self.countMax else { return }
         let middle = stops.values.map(\.time).sorted()[Self.countMax / 2]
         stops = stops.filter { $0.value.time > middle }
+    }
+
+    /// Records a victim that this node is stopping; its row says so only once its files are stored.
+    mutating func begin(_ preemption: Preemption, _ table: TaskTable, at time: WallTime) {
+        guard let record = table.record(preemption.victim.task),
+            record.latestAttempt?.started != nil
+        else { return }
+        stops[preemption.victim] = Stop(
+            victim: QueueKey(record.spec), preemptor: preemption.task, time: time)
     }
 
     /// The submitters that have preempted equal-priority tasks of `key`'s submitter after `since`.

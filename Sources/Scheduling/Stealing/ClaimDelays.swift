@@ -130,3 +130,9 @@ struct ClaimDelays {
     }
 
 }
+
+extension Scheduler {
+    func delays(_ membership: Membership, at now: Instant) -> ClaimDelays {
+        ClaimDelays(node: node, voids: voids, membership: membership, now: now)
+    }
+}

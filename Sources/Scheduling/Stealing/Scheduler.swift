@@ -447,6 +447,11 @@ package struct Scheduler: Sendable {
         return [.supervisor(.run(claim))]
     }
 
+    /// This node has begun to stop a victim.
+    package mutating func preempted(_ stop: Preemption, _ table: TaskTable, at wall: WallTime) {
+        preemptor.recent.begin(stop, table, at: wall)
+    }
+
     /// The lock denied a claim: what was reserved for it is free.
     package mutating func denied(_ task: TaskID, at now: Instant) {
         preemptor.denied(task, at: now)
@@ -482,10 +487,6 @@ package struct Scheduler: Sendable {
         return AcquireRequest(
             task: record.id, birth: record.birth, restart: record.spec.restart,
             attemptsMax: record.spec.attemptsMax, onPartition: record.spec.onPartition)
-    }
-
-    func delays(_ membership: Membership, at now: Instant) -> ClaimDelays {
-        ClaimDelays(node: node, voids: voids, membership: membership, now: now)
     }
 
     /// Offers a node's tasks for stealing again, with their delays reset.
