@@ -45,6 +45,17 @@ import Testing
         #expect(presses.next(at: start + .seconds(60)) == .leave)
     }
 
+    @Test func `a slow node gets one cancel, and 5 s to confirm it before Ctrl-C exits`() {
+        var presses = SignalForwarder.Presses()
+        let start = ContinuousClock.now
+        let sent = [0, 1].map { presses.beginCancel(at: start + .milliseconds($0)) }
+        #expect(sent == [true, false])
+        let meanings = [20, 40, 4_999, 5_000].map { presses.next(at: start + .milliseconds($0)) }
+        #expect(meanings == [.wait, .wait, .wait, .leave])
+        presses.isCanceled = true
+        #expect(presses.next(at: start + .seconds(1)) == .leave)
+    }
+
     @Test func `a majority that is away for a moment does not end the client`() {
         let start = ContinuousClock.now
         func ends(_ looks: [(second: Int, prospect: StopAuthority)]) -> [Int] {

@@ -85,13 +85,17 @@ struct ArrayTests {
         FileScenario(
             "Ctrl-C stops a client that still has results to fetch from what has ended",
             #"""
+            trap 'cat errors >&2' EXIT
             for options in '--array 1-2' ''; do
                 rm -f id stuck; mkfifo stuck; exec 3<>stuck
                 env --default-signal=INT client run --id-file id --download f $options \
                     sh -c 'seq 30000 | tee f' >stuck 2>errors 3<&- &
                 await test -s id; client wait $(cat id)
-                press() { kill -INT $! || :; grep -q 'has ended, but' errors; }
-                await press; exits 130 wait $!
+                press() { kill -INT $! || :; grep -q canceling errors; }
+                await press; await grep -q 'has ended' errors
+                # Only a single task needs one more press.
+                [ -n "$options" ] || press
+                exits 130 wait $!; grep 'has ended, but' errors
             done
             """#),
         FileScenario(

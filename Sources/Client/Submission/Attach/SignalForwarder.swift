@@ -59,6 +59,8 @@ final class SignalForwarder: @unchecked Sendable {
         enum Meaning {
             case passOn
             case cancel
+            /// Keep waiting for the node to confirm the cancel, which an exit could lose.
+            case wait
             /// Exit the client without touching the task.
             case leave
         }
@@ -75,11 +77,21 @@ final class SignalForwarder: @unchecked Sendable {
         var refusal: String?
         /// When a Ctrl-C last failed because the node was unreachable.
         var cutOff: ContinuousClock.Instant?
+        /// When the client asked the node to cancel the task.
+        private(set) var cancelSent: ContinuousClock.Instant?
         private var last: ContinuousClock.Instant?
+
+        /// Records a request to cancel the task; returns `false` if one was already sent.
+        mutating func beginCancel(at now: ContinuousClock.Instant) -> Bool {
+            guard cancelSent == nil else { return false }
+            cancelSent = now
+            return true
+        }
 
         mutating func next(at now: ContinuousClock.Instant) -> Meaning {
             defer { last = now }
             if isCanceled || refusal != nil { return .leave }
+            if let cancelSent { return now - cancelSent < answerWait ? .wait : .leave }
             if let cutOff, now - cutOff < Presses.cutOffTime { return .leave }
             guard let last, now - last < Presses.pairWithin else { return .passOn }
             return .cancel
@@ -305,18 +317,21 @@ final class SignalForwarder: @unchecked Sendable {
         switch meaning {
         case .passOn where !isArray: Task { [self] in await passOn(connection) }
         case .passOn, .cancel: Task { [self] in await cancel(connection) }
+        case .wait: Output.notice("waiting for the node to confirm the cancellation")
         case .leave: leave()
         }
     }
 
     private func leave() -> Never {
-        let (isCanceled, refusal) = lock.withLock { (presses.isCanceled, presses.refusal) }
-        if !isCanceled, let refusal { leave(SIGINT, refusal) }
-        leave(
-            SIGINT,
-            isCanceled
-                ? "the task is canceled but has not stopped yet; see: client wait \(task)"
-                : "the node can't be reached; the task continues; see: client status \(task)")
+        let presses = lock.withLock { self.presses }
+        if presses.isCanceled {
+            leave(SIGINT, "the task is canceled but has not stopped yet; see: client wait \(task)")
+        }
+        let cause =
+            presses.cancelSent == nil
+            ? "the node can't be reached; the task continues"
+            : "the node has not confirmed the cancellation; the task may continue"
+        leave(SIGINT, presses.refusal ?? "\(cause); see: client status \(task)")
     }
 
     /// Whether the task is queued, or its node is still preparing it.
@@ -346,6 +361,7 @@ final class SignalForwarder: @unchecked Sendable {
     }
 
     private func cancel(_ connection: Connection) async {
+        guard lock.withLock({ presses.beginCancel(at: .now) }) else { return }
         do {
             let subject = isArray ? "array" : "task"
             Output.notice("canceling the \(subject); press Ctrl-C again to exit without waiting")
