@@ -2,12 +2,64 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Arrays, tested with the client's commands through a node that runs no tasks itself.
+/// Arrays, tested with the client's commands, mostly through a node that runs no tasks itself.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct ArrayTests {
     @Test func `arrays run, print, return files, stop and are retried`() async throws {
         try await TestCluster.run(of: 2, ownOptions: [0: ["--no-tasks"]]) { cluster in
             await FileScenario.run(ArrayTests.scenarios, in: cluster)
+        }
+    }
+
+    /// Large cancels have a cluster of their own.
+    ///
+    /// Each costs an unoptimised daemon seconds of CPU time. Under load its peer may declare it
+    /// dead meanwhile, and other scenarios would then miss their output and files.
+    @Test func `a closed pipe, Ctrl-C and a label cancel an array`() async throws {
+        try await TestCluster.run(of: 2, ownOptions: [0: ["--no-tasks"]]) { cluster in
+            let shell = UserShell(
+                folder: cluster.folder.appendingPathComponent("user"), node: cluster.nodes[0])
+            try await shell.run(
+                #"""
+                client run --name piped --array 1-100000 --max-parallel 1 echo line | head -1
+                exits 143 client wait piped
+                env --default-signal=INT client run --id-file id --name stopped --array 1-9 --max-parallel 1 sleep 600 &
+                await test -s id
+                await sh -c 'client list --name stopped | grep -q "1 running"'
+                kill -INT $!
+                exits 143 wait $!
+                id=$(client run -d -l big=1 --array 1-1000000 --chunk 200 --max-parallel 1 sleep 600)
+                client cancel --label big=1
+                exits 143 client wait $id
+                said '1000000 canceled'
+                exits 1 client cancel --label big=1
+                """#)
+        }
+    }
+
+    /// A full pipe holds the client up.
+    ///
+    /// That takes the whole log, so there is only one node: if a second were declared dead under
+    /// load, the client would get just the log's end, which fits into the pipe.
+    @Test func `a Ctrl-C stops a client that has results of an ended run to fetch`() async throws {
+        try await TestCluster.run(of: 1) { cluster in
+            let shell = UserShell(
+                folder: cluster.folder.appendingPathComponent("user"), node: cluster.nodes[0])
+            try await shell.run(
+                #"""
+                trap 'cat errors >&2' EXIT
+                for options in '--array 1-2' ''; do
+                    rm -f id stuck; mkfifo stuck; exec 3<>stuck
+                    env --default-signal=INT client run --id-file id --download f $options \
+                        sh -c 'seq 30000 | tee f' >stuck 2>errors 3<&- &
+                    await test -s id; client wait $(cat id)
+                    press() { kill -INT $! || :; grep -q canceling errors; }
+                    await press; await grep -q 'has ended' errors
+                    # Only a single task needs one more press.
+                    [ -n "$options" ] || press
+                    exits 130 wait $!; grep 'has ended, but' errors
+                done
+                """#)
         }
     }
 
@@ -81,38 +133,6 @@ struct ArrayTests {
             [ "$(client logs $again | xargs)" = '2 6' ]
             exits 1 client run --array 1-1000 --max-parallel 1 --max-failures 1 false
             said ' canceled'
-            """#),
-        FileScenario(
-            "Ctrl-C stops a client that still has results to fetch from what has ended",
-            #"""
-            trap 'cat errors >&2' EXIT
-            for options in '--array 1-2' ''; do
-                rm -f id stuck; mkfifo stuck; exec 3<>stuck
-                env --default-signal=INT client run --id-file id --download f $options \
-                    sh -c 'seq 30000 | tee f' >stuck 2>errors 3<&- &
-                await test -s id; client wait $(cat id)
-                press() { kill -INT $! || :; grep -q canceling errors; }
-                await press; await grep -q 'has ended' errors
-                # Only a single task needs one more press.
-                [ -n "$options" ] || press
-                exits 130 wait $!; grep 'has ended, but' errors
-            done
-            """#),
-        FileScenario(
-            "a closed pipe, Ctrl-C and a label cancel an array",
-            #"""
-            client run --name piped --array 1-100000 --max-parallel 1 echo line | head -1
-            exits 143 client wait piped
-            env --default-signal=INT client run --id-file id --name stopped --array 1-9 --max-parallel 1 sleep 600 &
-            await test -s id
-            await sh -c 'client list --name stopped | grep -q "1 running"'
-            kill -INT $!
-            exits 143 wait $!
-            id=$(client run -d -l big=1 --array 1-1000000 --chunk 200 --max-parallel 1 sleep 600)
-            client cancel --label big=1
-            exits 143 client wait $id
-            said '1000000 canceled'
-            exits 1 client cancel --label big=1
             """#),
     ]
 }
