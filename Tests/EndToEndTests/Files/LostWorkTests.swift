@@ -133,6 +133,12 @@ struct LostWorkTests {
                     try await network.cut(0)
                     try await shell.run(Self.helpers + body)
                     try await network.mend(0)
+                    // A node's rows can arrive before the others see it alive and ask it for files.
+                    for node in cluster.nodes {
+                        try await eventually("\(node.name) sees all nodes alive") {
+                            try await cluster.aliveCount(seenBy: node) == 3
+                        }
+                    }
                     try await shell.run(Self.helpers + afterwards)
                 }
             }
