@@ -8,9 +8,9 @@ import Glibc
 /// Forwards the signals of `client run` to its task, or cancels the task.
 ///
 /// The first Ctrl-C is forwarded, another within 1 s cancels the task, and a third exits the
-/// client. An array or a waiting task has no single program to signal, so the first Ctrl-C cancels
-/// it. The first Ctrl-C exits if the task is not yet accepted, or if it is an ended array whose
-/// results are still arriving.
+/// client, once the node has answered the cancel or has had 5 s to. An array or a waiting task has
+/// no single program to signal, so the first Ctrl-C cancels it. The first Ctrl-C exits if the task
+/// is not yet accepted, or if it is an ended array whose results are still arriving.
 ///
 /// SIGTERM and SIGHUP mean that the caller wants the work stopped, and may resubmit it. They are
 /// forwarded, but a task that has not started or would restart is canceled. That includes a task
