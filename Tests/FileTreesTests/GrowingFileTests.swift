@@ -47,9 +47,9 @@ import TreeFixtures
             [PackSource(path: "\(scratch.path)/task")], into: blobs, options: options
         ).tree
         var merge = MergeOptions()
-        (merge.origins, merge.lineage.author) = (origins, "task")
+        (merge.records.origins, merge.provenance.lineage.author) = (origins, "task")
         let source = Meter(blobs)
-        merge.journal = journal
+        merge.records.journal = journal
         // A client fetches a round's manifest once.
         _ = MergeRound.begin(
             &merge, try FileListing(tree.digest, from: blobs), into: scratch["home"],

@@ -81,7 +81,7 @@ import Testing
                 try trip.local(author.script(2, as: "user"))
                 let before = try contents("here outside", trip)
                 let isForced = author.pick(["no", "no", "no", "yes"]) == "yes"
-                try trip.fetch { $0.force = isForced }
+                try trip.fetch { $0.policy.force = isForced }
                 let after = try contents("here outside", trip)
                 let lost = before.subtracting(after).subtracting(sent).subtracting(downloaded)
                 #expect(lost.isEmpty, "seed \(seed), round \(round)")

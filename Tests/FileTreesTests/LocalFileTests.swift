@@ -41,7 +41,7 @@ import Testing
         try trip.send()
         try trip.task("echo T > f")
         try trip.local("echo edit > f")
-        try trip.fetch { $0.force = true }
+        try trip.fetch { $0.policy.force = true }
         #expect(try [trip.files, trip.kept] == ["f=T", "f=edit"])
     }
 
@@ -68,7 +68,7 @@ import Testing
         }
         #expect(try trip.files == "a=3 b=edit b.task=3")
         try trip.task("echo other > a; rm b")
-        try trip.fetch { $0.lineage.author = "a task that ran at the same time" }
+        try trip.fetch { $0.provenance.lineage.author = "a task that ran at the same time" }
         #expect(try [trip.files, trip.kept] == ["a=3 a.task=other b=edit b.task=3", ""])
     }
 
@@ -89,7 +89,7 @@ import Testing
         #expect(try trip.scratch.inventory("here/\(folder)") == before)
         #expect(trip.notes == ["\(kind) \(folder)"])
 
-        try trip.fetch { $0.namedPaths = [try TreePath(folder)] }
+        try trip.fetch { $0.scope.namedPaths = [try TreePath(folder)] }
         #expect(try trip.kept == "\(folder)/\(marker)=mine")
         try trip.run(fill("later"))
         #expect(try trip.notes.isEmpty && trip.local("cat \(folder)/\(marker)") == "later\n")
@@ -133,7 +133,7 @@ import Testing
         try trip.send()
         try trip.task("mkdir -p \(folder); seq 300000 > \(folder)/f")
         for force in [false, true] {
-            try trip.fetch { $0.force = force }
+            try trip.fetch { $0.policy.force = force }
             #expect(try trip.scratch.inventory("outside") == before)
             #expect(try trip.local("tail -n 1 \(saved)") == "300000\n")
             #expect(trip.notes.map { $0.prefix(6) } == ["unfoll", "beside"])

@@ -50,8 +50,8 @@ import Testing
         try scratch.shell("cd here; \(meanwhile)")
         var conflicts: [MergeConflict] = []
         try merge {
-            ($0.lineage.submittedNanoseconds, $0.force) = (since, force)
-            $0.conflict = { conflicts.append($0) }
+            ($0.provenance.lineage.submittedNanoseconds, $0.policy.force) = (since, force)
+            $0.observer.conflict = { conflicts.append($0) }
         }
         #expect(
             try [scratch.visibleSummary("here"), scratch.summary("outside")] == [expected, ""])
@@ -73,8 +73,8 @@ import Testing
         try scratch.shell("cd task; mkdir d .git; echo 1 > d/f; echo 2 > dd; echo 3 > .git/config")
         let code = failure {
             try merge(into: destination) {
-                ($0.subpath, $0.takesContent) = (try TreePath(subpath), takesContent)
-                $0.isExcluded = { $0.description == ".git" }
+                ($0.scope.subpath, $0.scope.takesContent) = (try TreePath(subpath), takesContent)
+                $0.scope.isExcluded = { $0.description == ".git" }
             }
         }
         #expect(try (code.map { "\($0)" } ?? "") + scratch.summary("here") == expected)
@@ -95,16 +95,16 @@ import Testing
         var written: UInt64 = 0
         let code = failure {
             try merge {
-                $0.force = true
-                $0.progress = { written = $0.sizeBytes }
-                $0.isCanceled = { written > 0 }
+                $0.policy.force = true
+                $0.observer.progress = { written = $0.sizeBytes }
+                $0.observer.isCanceled = { written > 0 }
             }
         }
         let left = try scratch.summary("here")
         #expect(code == .canceled && left.wholeMatch(of: /\.magpie-\w+\.tmp= f=old/) != nil)
         let result = try merge {
-            $0.lineage.submittedNanoseconds = since
-            $0.progress = {
+            $0.provenance.lineage.submittedNanoseconds = since
+            $0.observer.progress = {
                 if $0.sizeBytes == 9_000_000 { _ = try? scratch.shell("echo me > here/f") }
             }
         }
@@ -121,7 +121,7 @@ import Testing
         let fresh = failure { try TreeUnpacker.unpack(root, from: store, into: scratch["here"]) }
         #expect(try fresh == .noSpace && scratch.summary("here") == "")
         try scratch.shell("echo old > here/f")
-        let merged = failure { try merge { $0.force = true } }
+        let merged = failure { try merge { $0.policy.force = true } }
         #expect(try merged == .noSpace && scratch.summary("here") == "f=old")
     }
 }

@@ -49,8 +49,8 @@ import TreeFixtures
         }
         (link.movedBytes, link.limitBytes) = (0, limitBytes)
         var options = MergeOptions()
-        options.origins = FileOrigins(ledgerFolder: scratch["ledger"])
-        (options.force, options.subpath) = (true, try TreePath(path))
+        options.records.origins = FileOrigins(ledgerFolder: scratch["ledger"])
+        (options.policy.force, options.scope.subpath) = (true, try TreePath(path))
         do {
             try TreeUnpacker.merge(tree, from: link, into: scratch["here"], options: options)
         } catch is Link.Broken {}

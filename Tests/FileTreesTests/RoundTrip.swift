@@ -65,15 +65,18 @@ final class RoundTrip {
             $0.selection = .changed(baseline: scratch["baseline"])
         }
         var options = MergeOptions()
-        options.origins = FileOrigins(upload: sent, ledgerFolder: scratch["ledger"])
-        (options.lineage.submittedNanoseconds, options.lineage.author) = (since, "task \(number)")
-        options.editNanoseconds = options.origins.firstEdit(in: scratch["here"])?.nanoseconds
-        options.isNamedLink = { [namedLinks] in
+        options.records.origins = FileOrigins(upload: sent, ledgerFolder: scratch["ledger"])
+        (options.provenance.lineage.submittedNanoseconds, options.provenance.lineage.author) = (
+            since, "task \(number)"
+        )
+        options.policy.editNanoseconds =
+            options.records.origins.firstEdit(in: scratch["here"])?.nanoseconds
+        options.policy.isNamedLink = { [namedLinks] in
             namedLinks.map { "/here/\($0)" }.contains(where: $0.hasSuffix)
         }
         var lines: [String] = []
-        options.conflict = { lines.append("beside \($0.savedAs)") }
-        options.note = {
+        options.observer.conflict = { lines.append("beside \($0.savedAs)") }
+        options.observer.note = {
             switch $0 {
             case .replaced(let path, _): lines.append("replaced \(path)")
             case .untouched(let path, let kind, _): lines.append("\(kind) \(path)")
@@ -89,8 +92,8 @@ final class RoundTrip {
             case .partial(let path): lines.append("partial \(path)")
             }
         }
-        options.journal = history ?? newJournal()
-        options.journal.note = options.note
+        options.records.journal = history ?? newJournal()
+        options.records.journal.note = options.observer.note
         let listing = try FileListing(outputs.tree.digest, from: store.blobs)
         if history != nil {
             _ = MergeRound.begin(
@@ -99,8 +102,8 @@ final class RoundTrip {
         }
         try adjust(&options)
         defer { notes = lines.map { $0.replacing(scratch["here/"], with: "") } }
-        defer { options.journal.sync() }
-        try options.journal.locked {
+        defer { options.records.journal.sync() }
+        try options.records.journal.locked {
             try FileAppender.extend(
                 TreeManifest(root: outputs.tree.digest, from: store.blobs), from: store.blobs,
                 in: scratch["here"], options: &options)

@@ -87,9 +87,9 @@ import TreeFixtures
         _ = try upload()
         try scratch.shell("mkdir task; seq 900 | tee task/{1.c,1.o,z}; touch -d @9 task/*")
         var options = MergeOptions()
-        options.cache = cache
-        options.origins = FileOrigins(upload: cache)
-        options.lineage.submittedNanoseconds = scratch.settle()
+        options.records.cache = cache
+        options.records.origins = FileOrigins(upload: cache)
+        options.provenance.lineage.submittedNanoseconds = scratch.settle()
         let outputs = try store.pack(scratch["task"]).tree.digest
         let result = try TreeUnpacker.merge(
             outputs, from: store, into: scratch["in"], options: options)
@@ -99,7 +99,7 @@ import TreeFixtures
         // Set the cutoff so that no file looks edited by its timestamp. The merge must still detect
         // the edit through the upload cache.
         try scratch.shell("echo mine > in/1.c")
-        options.lineage.submittedNanoseconds = .max
+        options.provenance.lineage.submittedNanoseconds = .max
         try TreeUnpacker.merge(outputs, from: store, into: scratch["in"], options: options)
         #expect(try scratch.shell("cat in/1.c; cmp in/1.c.task task/1.c") == "mine\n")
     }

@@ -141,9 +141,9 @@ import TreeFixtures
         let selection = try FileSelection(.path(path), in: manifest, from: blobs)
         let folder = try ScratchFolder()
         if selection.entryCount > 0 {
-            try TreeUnpacker.merge(
-                tree.digest, from: blobs, into: folder.path,
-                options: selection.narrowing(MergeOptions()))
+            var options = MergeOptions()
+            selection.narrow(&options.scope)
+            try TreeUnpacker.merge(tree.digest, from: blobs, into: folder.path, options: options)
         }
         #expect(folder.files.keys.sorted().joined(separator: " ") == expected)
         #expect(selection.fileCount == folder.files.count)

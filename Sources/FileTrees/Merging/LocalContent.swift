@@ -6,16 +6,18 @@
 /// The client keeps no cache of blobs, which would double the size of results.
 struct LocalContent {
     private let destination: MergeDestination
-    private let options: MergeOptions
+    private let conflictSuffix: String
+    private let ledger: DownloadLedger
+    private let isCanceled: () -> Bool
     private var entry: TreeEntry?
     /// The current entry's local versions, opened on first use.
     private var files: [Descriptor]?
     private var offset = 0
 
     init(in destination: String, options: MergeOptions) {
-        (self.destination, self.options) = (
-            MergeDestination(destination, options: options), options
-        )
+        self.destination = MergeDestination(destination, options.scope)
+        (conflictSuffix, ledger) = (options.scope.conflictSuffix, options.records.origins.ledger)
+        isCanceled = options.observer.isCanceled
     }
 
     /// Moves on to the next entry.
@@ -29,10 +31,10 @@ struct LocalContent {
     {
         defer { offset += extent.length }
         guard isWanted, let entry else { return nil }
-        if options.isCanceled() { throw .canceled }
+        if isCanceled() { throw .canceled }
         if files == nil { files = versions(of: entry) }
         for file in files ?? [] {
-            guard let checksum = options.origins.ledger.checksum(of: extent) else { break }
+            guard let checksum = ledger.checksum(of: extent) else { break }
             guard let bytes = file.read(count: extent.length, at: offset),
                 bytes.count == extent.length
             else { continue }
@@ -43,14 +45,14 @@ struct LocalContent {
 
     /// Records verified content's checksum for later downloads.
     func note(_ bytes: ArraySlice<UInt8>, as extent: Extent) {
-        options.origins.ledger.add(extent, checksum: Checksum(bytes).value)
+        ledger.add(extent, checksum: Checksum(bytes).value)
     }
 
     private func versions(of entry: TreeEntry) -> [Descriptor] {
         let path = destination.localPath(ofFile: entry.path)
         let start = path.lastIndex(of: .slash).map { $0 + 1 } ?? 0
         let partial = Array(path[..<start]) + PartialFile.name(for: Array(path[start...]))
-        return [partial, path, path + options.conflictSuffix.utf8].compactMap {
+        return [partial, path, path + conflictSuffix.utf8].compactMap {
             let (name, folder) = (FileName($0), Descriptor.workingDirectory)
             return folder.status(of: name, follows: true)?.kind == .file
                 ? folder.openFile(name, follows: true) : nil

@@ -14,19 +14,19 @@ struct MergeDestination {
     private let separateFolders: [TreePath: String]
     private let backups: (folder: String, names: [String])?
 
-    init(_ path: String, options: MergeOptions) {
-        (self.path, subpath) = (path, options.subpath)
-        (separateFolders, backups) = (options.separateFolders, options.backups)
+    init(_ path: String, _ scope: MergeScope) {
+        (self.path, subpath) = (path, scope.subpath)
+        (separateFolders, backups) = (scope.separateFolders, scope.backups)
         let bytes = Array(path.utf8)
         let start = bytes.lastIndex(of: .slash).map { $0 + 1 } ?? 0
         let kind = Descriptor.workingDirectory.status(of: FileName(path), follows: true)?.kind
         if subpath.isRoot || kind == .folder || !TreePath.isValid(Array(bytes[start...])) {
-            (folder, name) = (path, options.name ?? subpath.name)
+            (folder, name) = (path, scope.name ?? subpath.name)
         } else {
             folder = start == 0 ? "." : String(decoding: bytes[..<start], as: UTF8.self)
             name = Array(bytes[start...])
         }
-        let isDirect = subpath.isRoot || options.takesContent || folder != path
+        let isDirect = subpath.isRoot || scope.takesContent || folder != path
         contentPath = isDirect ? bytes : Self.joined(bytes, name[...])
     }
 
@@ -94,5 +94,12 @@ struct MergeDestination {
 
     private static func joined(_ path: [UInt8], _ name: ArraySlice<UInt8>) -> [UInt8] {
         path.last == .slash ? path + name : path + [.slash] + name
+    }
+}
+
+extension MergeScope {
+    /// The local path that an entry below `subpath` gets in a destination.
+    package func localPath(of entry: TreePath, in destination: String) -> [UInt8] {
+        MergeDestination(destination, self).localPath(below: entry)
     }
 }

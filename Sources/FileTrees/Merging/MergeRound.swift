@@ -19,6 +19,14 @@ package struct MergeRound {
     let postpone: ((String) -> Void)?
     /// The entries that this round merges.
     private(set) var due: [TreePath: FileListing.Item] = [:]
+    private let journal: ChangeJournal
+    private let writer: Int
+    private let attempt: Int?
+
+    private init(_ options: MergeOptions, postpone: ((String) -> Void)?) {
+        (self.postpone, journal) = (postpone, options.records.journal)
+        (writer, attempt) = (options.provenance.writer, options.provenance.lineage.attempt)
+    }
 
     /// Makes a merge a round, and narrows it to what has changed.
     ///
@@ -35,13 +43,13 @@ package struct MergeRound {
         postpone: ((String) -> Void)? = nil, isWanted: (TreeEntry) -> Bool,
         isDue: (TreePath) -> Bool = { _ in false }
     ) -> UInt64 {
-        var round = MergeRound(postpone: postpone)
+        var round = MergeRound(options, postpone: postpone)
         options.round = round
-        let destination = MergeDestination(path, options: options)
-        let offers = options.journal.offers[options.writer] ?? [:]
+        let destination = MergeDestination(path, options.scope)
+        let offers = options.records.journal.offers[options.provenance.writer] ?? [:]
         var skipped: TreePath?
         for (path, item) in listing.items.sorted(by: { $0.key < $1.key })
-        where (options.subpath.contains(path) || options.journals.contains(path))
+        where (options.scope.subpath.contains(path) || options.scope.journals.contains(path))
             && skipped?.contains(path) != true && isWanted(item.entry)
         {
             let (offer, isFolder) = (offers[path], item.entry.kind == .folder)
@@ -49,10 +57,10 @@ package struct MergeRound {
             let isKnown =
                 isFolder
                 ? offer?.item?.entry.kind == .folder
-                : offer?.item == item && offer?.attempt == options.lineage.attempt
+                : offer?.item == item && offer?.attempt == options.provenance.lineage.attempt
             let isNew = !isKnown || isDue(path)
             guard isNew || isFolder else { continue }
-            if options.isExcluded(path) || round.postpones(item.entry, destination, options) {
+            if options.scope.isExcluded(path) || round.postpones(item.entry, destination, options) {
                 skipped = path
             } else if isNew {
                 round.due[path] = item
@@ -71,8 +79,8 @@ package struct MergeRound {
         missingFrom listing: FileListing, _ options: MergeOptions, comparesModes: Bool,
         keeps: (TreePath) -> Bool
     ) throws(FileTreeError) {
-        let (journal, writer) = (options.journal, options.writer)
-        defer { options.origins.save() }
+        let (journal, writer) = (options.records.journal, options.provenance.writer)
+        defer { options.records.origins.save() }
         for entry in journal.openEntries(of: writer) {
             guard let round = entry.round else { continue }
             let new = listing.items[round.path]?.entry
@@ -80,8 +88,9 @@ package struct MergeRound {
             guard isGone || comparesModes && new?.kind == .file && new?.mode != round.mode else {
                 continue
             }
-            let keeps = isGone && keeps(round.path) || round.attempt != options.lineage.attempt
-            try journal.takeBack(entry, keeps: keeps, options.origins)
+            let keeps =
+                isGone && keeps(round.path) || round.attempt != options.provenance.lineage.attempt
+            try journal.takeBack(entry, keeps: keeps, options.records.origins)
         }
         journal.offers[writer] = journal.offers[writer]?.filter { listing.items[$0.key] != nil }
     }
@@ -90,8 +99,10 @@ package struct MergeRound {
     ///
     /// Even a reader changes a database, by replaying its journal.
     package static func reclaimDatabases(_ options: MergeOptions) {
-        let journal = options.journal
-        let open = Dictionary(journal.openEntries(of: options.writer).map { ($0.path, $0) }) { $1 }
+        let journal = options.records.journal
+        let open = Dictionary(
+            journal.openEntries(of: options.provenance.writer).map { ($0.path, $0) }
+        ) { $1 }
         for path in Set(open.keys.compactMap(\.database)) where open[path] != nil {
             guard let main = LocalFile(real: path),
                 !CompanionSet.isLocked(main.name, in: main.folder.file)
@@ -99,12 +110,30 @@ package struct MergeRound {
             for entry in ([path] + path.journals).compactMap({ open[$0] }) {
                 let local = LocalFile(entry.path.name, in: main.folder).status
                 guard let round = entry.round,
-                    local.map({ options.origins.wasDownloaded($0) }) != true
+                    local.map({ options.records.origins.wasDownloaded($0) }) != true
                 else { continue }
-                journal.offers[options.writer]?[round.path] = nil
+                journal.offers[options.provenance.writer]?[round.path] = nil
                 if let local, local.kind == .file { journal.reclaimed.insert(local) }
             }
         }
+    }
+
+    /// Marks a change in the journal as open.
+    func mark(for entry: TreeEntry) -> JournalEntry.Round {
+        .init(writer: writer, attempt: attempt ?? 0, path: entry.path, mode: entry.mode)
+    }
+
+    /// What the last round had at a path.
+    func offer(at path: TreePath) -> Offer? { journal.offers[writer]?[path] }
+
+    /// Notes that the round has merged an entry, in place or as a conflict copy.
+    func noteMerged(
+        _ path: TreePath, _ content: IncomingEntry.Content? = nil, as name: [UInt8]? = nil
+    ) {
+        let last = offer(at: path)
+        journal.offers[writer, default: [:]][path] = Offer(
+            item: due[path] ?? last?.item, attempt: attempt, content: content,
+            savedName: name ?? last?.savedName)
     }
 
     /// Leaves all but the due entries and their folders out of a merge.
@@ -114,7 +143,7 @@ package struct MergeRound {
         for var path in due.keys {
             while !path.isRoot, wanted.insert(path).inserted { path = path.parent }
         }
-        options.isExcluded = { [wanted] in !wanted.contains($0) }
+        options.scope.isExcluded = { [wanted] in !wanted.contains($0) }
         options.round = self
     }
 
@@ -133,39 +162,15 @@ package struct MergeRound {
             return false
         }
         if local.kind == entry.kind {
-            if isFolder || options.action(for: options.facts(about: local)).writes { return false }
+            let history = LocalHistory(options)
+            if isFolder || history.claim(on: history.standing(of: local)).writes { return false }
         } else if isFolder, local.kind == .link, let link = try? LocalFile(at: path),
             let real = link.folder.realPath,
-            options.isNamedLink("/\(real.appending(link.name[...]))")
+            options.policy.isNamedLink("/\(real.appending(link.name[...]))")
         {
             return false
         }
         postpone(String(decoding: path, as: UTF8.self))
         return true
-    }
-}
-
-extension MergeOptions {
-    /// Marks a change in the journal as open, if this merge is a round.
-    func mark(for entry: TreeEntry) -> JournalEntry.Round? {
-        round.map { _ in
-            .init(writer: writer, attempt: lineage.attempt ?? 0, path: entry.path, mode: entry.mode)
-        }
-    }
-
-    /// What the last round had at a path, if this merge is a round.
-    func offer(at path: TreePath) -> MergeRound.Offer? {
-        round == nil ? nil : journal.offers[writer]?[path]
-    }
-
-    /// Notes that a round has merged an entry, in place or as a conflict copy.
-    func noteMerged(
-        _ path: TreePath, _ content: IncomingEntry.Content? = nil, as name: [UInt8]? = nil
-    ) {
-        guard let round else { return }
-        let last = offer(at: path)
-        journal.offers[writer, default: [:]][path] = MergeRound.Offer(
-            item: round.due[path] ?? last?.item, attempt: lineage.attempt, content: content,
-            savedName: name ?? last?.savedName)
     }
 }

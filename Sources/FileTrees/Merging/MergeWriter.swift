@@ -17,9 +17,9 @@ final class MergeWriter {
 
     init(destination: String, options: MergeOptions) {
         self.options = options
-        cache = options.subpath.isRoot ? options.cache.map(CacheUpdate.init) : nil
+        cache = options.scope.subpath.isRoot ? options.records.cache.map(CacheUpdate.init) : nil
         placer = EntryPlacer(destination: destination, options: options, cache: cache)
-        times = LocalTimes(editNanoseconds: options.editNanoseconds)
+        times = LocalTimes(editNanoseconds: options.policy.editNanoseconds)
     }
 
     /// The path of the partly downloaded file that would remain if the merge stopped now.
@@ -27,12 +27,14 @@ final class MergeWriter {
 
     /// Whether the merge skips the entry to protect a `LocalOnlyFolder`; if so, reports a note.
     func leavesUntouched(_ entry: TreeEntry) -> Bool {
-        guard LocalOnlyFolder.mayBe(entry), entry.path != options.subpath,
-            !options.namedPaths.contains(where: entry.path.contains)
+        guard LocalOnlyFolder.mayBe(entry), entry.path != options.scope.subpath,
+            !options.scope.namedPaths.contains(where: entry.path.contains)
         else { return false }
         let path = destination.localPath(below: entry.path)
-        guard let kind = LocalOnlyFolder(at: path, origins: options.origins) else { return false }
-        options.note(.untouched(String(decoding: path, as: UTF8.self), kind, entry.path))
+        guard let kind = LocalOnlyFolder(at: path, origins: options.records.origins) else {
+            return false
+        }
+        options.observer.note(.untouched(String(decoding: path, as: UTF8.self), kind, entry.path))
         return true
     }
 
@@ -40,12 +42,13 @@ final class MergeWriter {
     func removedHere(in manifest: TreeManifest, from source: some BlobSource) throws -> Set<
         TreePath
     > {
-        guard let wasSentInPlace = options.wasSentInPlace else { return [] }
+        guard let wasSentInPlace = options.policy.wasSentInPlace else { return [] }
         var gone = OutputMarks()
-        gone.unchanged = options.marks.unchanged.filter {
-            let facts = MergeRule.Facts(
-                origin: .absent, isWritten: false, isNamed: !wasSentInPlace($0))
-            return options.subpath.contains($0) && !options.action(for: facts).writes
+        gone.unchanged = options.provenance.marks.unchanged.filter {
+            let claim = MergeRule.claim(
+                on: Standing(.absent), isWritten: false, isNamed: !wasSentInPlace($0),
+                mutation: options.policy.mutation)
+            return options.scope.subpath.contains($0) && !claim.writes
                 && Descriptor.workingDirectory.status(
                     of: FileName(destination.localPath(ofFile: $0))) == nil
         }
@@ -62,27 +65,29 @@ final class MergeWriter {
     func write(_ piece: TreeReader.Piece) throws(FileTreeError) {
         switch piece {
         case .entry(var entry):
-            if options.takesContent, entry.kind == .folder, entry.path == options.subpath {
+            if options.scope.takesContent, entry.kind == .folder,
+                entry.path == options.scope.subpath
+            {
                 return placer.destination.takeContent()
             }
             try placeCurrent()
-            if times.adjust(&entry) { options.note(.backdated) }
+            if times.adjust(&entry) { options.observer.note(.backdated) }
             cache?.begin(entry)
-            if placer.isResult(entry) { options.comparison?.note(entry) }
+            if placer.finder.isResult(entry) { options.records.comparison?.note(entry) }
             let folders = try openFolders()
             let parent = try folders.parent(of: entry.path)
             var name = destination.name(of: entry.path)
             if let other = portable.replacement(for: name, in: parent.file) {
                 name = other
-                options.note(.respelled(parent.localPath(of: name)))
+                options.observer.note(.respelled(parent.localPath(of: name)))
             }
             if entry.kind == .folder {
-                options.unsynced?.add(name, in: parent.file)
+                options.records.unsynced?.add(name, in: parent.file)
                 folders.push(try folder(for: entry, named: name, in: parent))
             } else {
                 current = try begin(entry, named: name, in: parent)
             }
-            if current == nil { options.noteMerged(entry.path) }
+            if current == nil { options.round?.noteMerged(entry.path) }
         case .content(let bytes, let extent):
             try current?.write(bytes)
             cache?.add(extent)
@@ -94,20 +99,21 @@ final class MergeWriter {
         try openFolders().closeAll()
         let touches = placer.order.restore()
         for touch in touches where touch.after.kind != .folder {
-            options.origins.recordReturn(of: touch.before, as: touch.after)
+            options.records.origins.recordReturn(of: touch.before, as: touch.after)
         }
         cache?.commit(after: touches)
         for link in placer.links where access(link.path, F_OK) != 0 {
-            options.note(.dangling(link.path, target: String(decoding: link.target, as: UTF8.self)))
+            options.observer.note(
+                .dangling(link.path, target: String(decoding: link.target, as: UTF8.self)))
         }
         return placer.result
     }
 
     private func openFolders() throws(FileTreeError) -> FolderStack {
         if let folders { return folders }
-        let top = try destination.open(options.journal)
+        let top = try destination.open(options.records.journal)
         let opened = FolderStack(top)
-        (folders, bounds) = (opened, LinkBounds(of: top, isNamed: options.isNamedLink))
+        (folders, bounds) = (opened, LinkBounds(of: top, isNamed: options.policy.isNamedLink))
         return opened
     }
 
@@ -116,8 +122,8 @@ final class MergeWriter {
         _ name: [UInt8], in parent: OutputFolder, to end: LocalLink.End, for entry: TreeEntry
     ) -> Bool {
         if bounds?.admits(entry.path, at: end, ofLink: name, in: parent) == true { return true }
-        if placer.isResult(entry) {
-            options.note(.unfollowed(parent.localPath(of: name), entry.path))
+        if placer.finder.isResult(entry) {
+            options.observer.note(.unfollowed(parent.localPath(of: name), entry.path))
         }
         return false
     }
@@ -133,8 +139,8 @@ final class MergeWriter {
             created?.closing = .settle(entry)
             if created != nil {
                 placer.order.note(entry, named: name, in: parent)
-                options.journal.noteCreated(
-                    LocalFile(name, in: parent), round: options.mark(for: entry))
+                options.records.journal.noteCreated(
+                    LocalFile(name, in: parent), round: options.round?.mark(for: entry))
             }
             return created
         }
@@ -143,7 +149,7 @@ final class MergeWriter {
         if local?.kind == .folder { return try parent.open(entry, named: name) }
         var obstacle = MergeConflict.Reason.differentKind
         if let local {
-            let link = LocalLink(named: name, in: parent, local, options.origins)
+            let link = LocalLink(named: name, in: parent, local, options.records.origins)
             if let link, !link.wasSent {
                 if let end = link.end(), end.status?.kind == .folder {
                     if follows(name, in: parent, to: end, for: entry) {
@@ -161,7 +167,7 @@ final class MergeWriter {
                 }
             }
         }
-        if let other = options.offer(at: entry.path)?.savedName,
+        if let other = options.round?.offer(at: entry.path)?.savedName,
             parent.file.status(of: FileName(other))?.kind == .folder
         {
             return try parent.open(entry, named: other)
@@ -169,7 +175,7 @@ final class MergeWriter {
         for other in placer.beside.candidates(for: name, in: parent) {
             guard let created = try create(other) else { continue }
             placer.report(obstacle, LocalFile(name, in: parent), savedAs: other)
-            options.noteMerged(entry.path, as: other)
+            options.round?.noteMerged(entry.path, as: other)
             return created
         }
         throw BesideNames.exhaustion(beside: name, in: parent)
@@ -193,7 +199,8 @@ final class MergeWriter {
                 return nil
             }
         } else if let local = parent.file.status(of: FileName(name)),
-            let link = LocalLink(named: name, in: parent, local, options.origins), !link.wasSent,
+            let link = LocalLink(named: name, in: parent, local, options.records.origins),
+            !link.wasSent,
             let end = link.end(), end.takesFile
         {
             if follows(name, in: parent, to: end, for: entry) {
@@ -202,7 +209,7 @@ final class MergeWriter {
                 obstacle = .outwardLink
             }
         }
-        let access = LocalAccess(of: entry, replacing: name, in: parent, options.origins)
+        let access = LocalAccess(of: entry, replacing: name, in: parent, options.records.origins)
         let mode = access == nil ? LocalAccess.creationMode(for: entry.mode) : 0o600
         var hasher = options.round != nil && options.round?.postpone == nil ? BlobHasher() : nil
         hasher?.update(entry.linkTarget)
@@ -212,7 +219,7 @@ final class MergeWriter {
                 access: access, hasher: hasher, obstacle: obstacle)
         } catch  where error.code == .noLinks {
             let target = String(decoding: entry.linkTarget, as: UTF8.self)
-            options.note(.unlinkable(parent.localPath(of: name), target: target))
+            options.observer.note(.unlinkable(parent.localPath(of: name), target: target))
             return nil
         }
     }
@@ -221,6 +228,6 @@ final class MergeWriter {
         guard let incoming = current.take() else { return }
         try incoming.new.endContent(for: incoming.name)
         try placer.place(incoming)
-        options.unsynced?.add(incoming.name, in: incoming.new.folder.file)
+        options.records.unsynced?.add(incoming.name, in: incoming.new.folder.file)
     }
 }

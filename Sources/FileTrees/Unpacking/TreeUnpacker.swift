@@ -36,37 +36,53 @@ package enum TreeUnpacker {
         var reader = TreeReader(
             manifest, source: source, local: LocalContent(in: destination, options: options))
         return try reader.blobsToFetch {
-            options.subpath.contains($0.path) && !options.isExcluded($0.path)
+            options.scope.subpath.contains($0.path) && !options.scope.isExcluded($0.path)
         }
     }
 
     /// Merges a tree into a user's folder, which is created if it is missing.
     ///
     /// Each file appears atomically. No local content is lost, and no locally changed file is
-    /// replaced.
+    /// replaced. If the disk fills up, the versions that are kept for `undo` make way.
     @discardableResult
     package static func merge(
         _ root: BlobDigest, from source: some BlobSource, into destination: String,
         options: MergeOptions = MergeOptions()
     ) throws -> MergeResult {
         let manifest = try TreeManifest(root: root, from: source)
+        while true {
+            do {
+                return try merge(manifest, from: source, into: destination, options: options)
+            } catch let error as FileTreeError where error.code == .noSpace {
+                guard options.records.journal.makeRoom(in: destination) else { throw error }
+            }
+        }
+    }
+
+    private static func merge(
+        _ manifest: TreeManifest, from source: some BlobSource, into destination: String,
+        options: MergeOptions
+    ) throws -> MergeResult {
         let writer = MergeWriter(destination: destination, options: options)
         let removed = try writer.removedHere(in: manifest, from: source)
         var reader = TreeReader(
             manifest, source: source, local: LocalContent(in: destination, options: options))
-        var meter = ProgressMeter(report: options.progress, isCanceled: options.isCanceled)
+        var meter = ProgressMeter(
+            report: options.observer.progress, isCanceled: options.observer.isCanceled)
         defer {
-            options.origins.save()
-            if let path = writer.partialPath { options.note(.partial(path)) }
+            options.records.origins.save()
+            if let path = writer.partialPath { options.observer.note(.partial(path)) }
         }
         var excluded: TreePath?
         var excludedCount = 0
         try reader.read { entry in
-            guard options.subpath.contains(entry.path) || options.journals.contains(entry.path),
+            guard
+                options.scope.subpath.contains(entry.path)
+                    || options.scope.journals.contains(entry.path),
                 !removed.contains(entry.path)
             else { return false }
             if excluded?.contains(entry.path) != true {
-                guard options.isExcluded(entry.path) || writer.leavesUntouched(entry) else {
+                guard options.scope.isExcluded(entry.path) || writer.leavesUntouched(entry) else {
                     return true
                 }
                 excluded = entry.path
@@ -79,10 +95,10 @@ package enum TreeUnpacker {
             return true
         }
         guard
-            options.subpath.isRoot || meter.total.entryCount > 0
+            options.scope.subpath.isRoot || meter.total.entryCount > 0
                 || excludedCount + removed.count > 0
         else {
-            let name = FileTreeError.quoted(options.subpath.description)
+            let name = FileTreeError.quoted(options.scope.subpath.description)
             throw FileTreeError(.notFound, "\(name) is not among the task's files")
         }
         var result = try writer.finish()

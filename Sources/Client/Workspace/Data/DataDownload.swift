@@ -51,27 +51,30 @@ package struct DataDownload {
             let lines = try await reader.read(part) { [path, force] manifest, source in
                 var (options, kept) = (MergeOptions(), [MergeConflict]())
                 var (keptCount, backups) = (0, String?.none)
-                (options.subpath, options.force) = (path, force)
-                options.conflictSuffix = ".\(view.version)"
+                (options.scope.subpath, options.policy.force) = (path, force)
+                options.scope.conflictSuffix = ".\(view.version)"
                 // Update what an earlier `get` wrote, but back it up: its version may have expired.
-                options.origins = UploadCacheFolder()?.dataOrigins ?? FileOrigins()
-                (options.lineage.author, options.lineage.attempt) = (view.name, nil)
-                options.journal = ChangeJournal(in: user.journals, header)
-                defer { options.journal.sync() }
-                options.progress = { bar.update(doneBytes: $0.sizeBytes) }
-                options.isCanceled = { reader.interruption.signal != nil }
-                options.conflict = {
+                options.records.origins = UploadCacheFolder()?.dataOrigins ?? FileOrigins()
+                (options.provenance.lineage.author, options.provenance.lineage.attempt) = (
+                    view.name, nil
+                )
+                options.records.journal = ChangeJournal(in: user.journals, header)
+                defer { options.records.journal.sync() }
+                options.observer.progress = { bar.update(doneBytes: $0.sizeBytes) }
+                options.observer.isCanceled = { reader.interruption.signal != nil }
+                options.observer.conflict = {
                     keptCount += 1
                     if kept.isEmpty { kept = [$0] }
                 }
-                options.note = { if case .replaced(_, let folder) = $0 { backups = folder } }
+                options.observer.note = {
+                    if case .replaced(_, let folder) = $0 { backups = folder }
+                }
                 let others =
                     path.isRoot ? try Self.files(in: destination, notIn: manifest, source) : nil
-                try options.journal.locked {
-                    if options.isCanceled() { throw CancellationError() }
+                try options.records.journal.locked {
+                    if options.observer.isCanceled() { throw CancellationError() }
                 } _: {
-                    try DamagedFiles.merge(
-                        manifest.tree.digest, from: source, into: destination, options: options)
+                    try Self.merge(manifest.tree.digest, from: source, into: destination, options)
                 }
                 return kept.map { Self.text(about: $0, count: keptCount) }
                     + [
@@ -89,6 +92,18 @@ package struct DataDownload {
         } catch let error as ServerError where error.code == .notFound {
             throw ClientFailure(
                 "no reachable node has the data set \(name); start the nodes that are down")
+        }
+    }
+
+    private static func merge(
+        _ tree: BlobDigest, from source: BlobDownloader, into folder: String,
+        _ options: MergeOptions
+    ) throws {
+        do {
+            try TreeUnpacker.merge(tree, from: source, into: folder, options: options)
+        } catch let error as ServerError {
+            try DamagedFiles.mergeRest(
+                of: tree, after: error, from: source, into: folder, options: options)
         }
     }
 

@@ -4,9 +4,7 @@ import ControlAPI
 import FileTrees
 import Model
 
-/// Merges a tree, skipping files whose content is lost on all nodes.
-///
-/// If the disk fills up, the versions that are kept for `undo` make way.
+/// Finishes a merge that has failed because content is lost on all nodes, without those files.
 enum DamagedFiles {
     /// The maximum number of lost blobs that a download skips; each one costs another pass over the
     /// tree.
@@ -15,33 +13,32 @@ enum DamagedFiles {
 
     /// Merges the readable files; blocks the thread.
     ///
-    /// - Throws: `ClientFailure` that names the lost files, once all others are written.
-    static func merge(
-        _ tree: BlobDigest, from source: BlobDownloader, into destination: String,
-        options: MergeOptions
-    ) throws {
-        var options = options
-        let isExcluded = options.isExcluded
-        var damaged: Set<TreePath> = []
-        for pass in 0... {
+    /// - Throws: `ClientFailure` that names the lost files, once all others are written; `failure`
+    ///   itself if it has another cause.
+    static func mergeRest(
+        of tree: BlobDigest, after failure: ServerError, from source: BlobDownloader,
+        into destination: String, options: MergeOptions
+    ) throws -> Never {
+        var (options, failure, damaged) = (options, failure, Set<TreePath>())
+        let scope = options.scope
+        for _ in 0..<blobCountMax {
+            guard let blob = source.takeLostBlob() else { break }
+            let paths = try TreeManifest(root: tree, from: source).paths(in: blob, from: source)
+                .filter { scope.subpath.contains($0) && !options.scope.isExcluded($0) }
+            guard !paths.isEmpty else { break }
+            damaged.formUnion(paths)
+            options.scope.isExcluded = { [damaged] in damaged.contains($0) || scope.isExcluded($0) }
             do {
                 try TreeUnpacker.merge(tree, from: source, into: destination, options: options)
-                break
-            } catch let error as FileTreeError where error.code == .noSpace {
-                guard options.journal.makeRoom(in: destination) else { throw error }
             } catch let error as ServerError {
-                guard pass < blobCountMax, let blob = source.takeLostBlob() else { throw error }
-                let paths = try TreeManifest(root: tree, from: source).paths(in: blob, from: source)
-                    .filter { options.subpath.contains($0) && !options.isExcluded($0) }
-                guard !paths.isEmpty else { throw error }
-                damaged.formUnion(paths)
-                options.isExcluded = { [damaged] in damaged.contains($0) || isExcluded($0) }
+                failure = error
+                continue
             }
+            let names = damaged.sorted().prefix(namedCountMax).map(\.description)
+            throw ClientFailure(
+                "could not copy \(names.listed(of: damaged.count)): a node's disk has damaged the data, and "
+                    + "no reachable node has a sound copy; the other files were copied")
         }
-        guard !damaged.isEmpty else { return }
-        let names = damaged.sorted().prefix(namedCountMax).map(\.description)
-        throw ClientFailure(
-            "could not copy \(names.listed(of: damaged.count)): a node's disk has damaged the data, and "
-                + "no reachable node has a sound copy; the other files were copied")
+        throw failure
     }
 }

@@ -335,10 +335,10 @@ package final class Download: @unchecked Sendable {
         options.heed(
             marks, patterns: request.patterns.nonEmpty ?? task.spec?.files?.download,
             destination.comparison)
-        options.backups = destination.backups ?? backupsInHome(for: selection, destination)
-        if options.backups != nil { options.protectsAll = true }
-        if destination.isHomePath { options.wasSentInPlace = { _ in true } }
-        options.isPartial = part.unstored.map { $0.error == nil } ?? false
+        options.scope.backups = destination.backups ?? backupsInHome(for: selection, destination)
+        if options.scope.backups != nil { options.policy.protectsAll = true }
+        if destination.isHomePath { options.policy.wasSentInPlace = { _ in true } }
+        options.provenance.isPartial = part.unstored.map { $0.error == nil } ?? false
         Output.notice(part.notice)
         let isRenaming = local.isRenaming && !destination.isHomePath
         if part.share != nil {
@@ -347,15 +347,18 @@ package final class Download: @unchecked Sendable {
                 &options, of: part, force: destination.force, in: destination, manifest, reader,
                 source)
         } else {
-            (options.force, options.cache) = (destination.force, destination.cache)
-            options.conflict = { [local] in local.conflicts.add($0) }
+            (options.policy.force, options.records.cache) = (destination.force, destination.cache)
+            options.observer.conflict = { [local] in local.conflicts.add($0) }
         }
         // If a folder is copied onto a local file, keep the file and put the folder beside it.
         if selection.lastFile?.path != selection.subpath, LocalPath(path).type == S_IFREG {
-            (options.lineage.submittedNanoseconds, options.forcedUntilNanoseconds) = (nil, nil)
+            (
+                options.provenance.lineage.submittedNanoseconds,
+                options.policy.forcedUntilNanoseconds
+            ) = (nil, nil)
         }
         // If an earlier round has created the folder, don't nest a copy inside it.
-        if isRenaming, rounds != nil, !destination.namesCopy { options.takesContent = true }
+        if isRenaming, rounds != nil, !destination.namesCopy { options.scope.takesContent = true }
         if !part.isInputs {
             try sharing.separateRunFolders(&options, of: part, in: destination, manifest, source)
         }
@@ -367,11 +370,17 @@ package final class Download: @unchecked Sendable {
             part.share != nil || part.isRound
             ? nil : ProgressBar("downloading", totalBytes: sizeBytes ?? selection.sizeBytes)
         defer { bar?.finish() }
-        options.progress = { bar?.update(doneBytes: $0.sizeBytes) }
+        options.observer.progress = { bar?.update(doneBytes: $0.sizeBytes) }
         copiedCount += 1
         // Ignore errors: the merge will hit the same error and report it.
         try? FileAppender.extend(manifest, from: source, in: path, options: &options)
-        try DamagedFiles.merge(manifest.tree.digest, from: source, into: path, options: options)
+        let tree = manifest.tree.digest
+        do {
+            try TreeUnpacker.merge(tree, from: source, into: path, options: options)
+        } catch let error as ServerError {
+            try DamagedFiles.mergeRest(
+                of: tree, after: error, from: source, into: path, options: options)
+        }
     }
 
     /// The home's own place for backups, if a path of the task's home is copied to a folder there.
@@ -391,7 +400,7 @@ package final class Download: @unchecked Sendable {
         for part: ResultPart, _ selection: FileSelection, into path: String, hasEnded: Bool
     ) -> MergeOptions {
         var options = local.options(for: part, selection, into: path, hasEnded: hasEnded)
-        options.isCanceled = { [reader, local] in
+        options.observer.isCanceled = { [reader, local] in
             reader.interruption.signal != nil || local.isHalted.load(ordering: .relaxed)
         }
         return options

@@ -95,15 +95,9 @@ package struct FileSelection {
     }
 
     /// Narrows a merge to the selected entries.
-    func narrowing(_ options: MergeOptions) -> MergeOptions {
-        var options = options
-        options.subpath = subpath
-        options.name = name
-        options.journals = journals
-        options.namedPaths = namedPaths
-        options.takesContent = takesContent
-        options.isExcluded = excludes
-        return options
+    func narrow(_ scope: inout MergeScope) {
+        (scope.subpath, scope.name, scope.takesContent) = (subpath, name, takesContent)
+        (scope.journals, scope.namedPaths, scope.isExcluded) = (journals, namedPaths, excludes)
     }
 
     /// Whether an entry at or below `subpath` is left out, with all that is below it.

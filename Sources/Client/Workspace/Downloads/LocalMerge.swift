@@ -134,18 +134,14 @@ final class LocalMerge {
     /// The options that all merges of a part share.
     func options(for part: ResultPart) -> MergeOptions {
         var options = MergeOptions()
-        (options.origins, options.journal, options.unsynced) = (origins, journal, unsynced)
-        (options.lineage, options.writer, options.mutation) = (
-            lineage, part.writerKey, user.mutation
-        )
-        (options.lineage.attempt, options.protectsAll) = (
-            max(part.attempt ?? 1, 1), isUploadUnknown
-        )
-        if part.isInputs {
-            options.lineage = Lineage(author: "\(task) inputs")
-            options.lineage.submittedNanoseconds = lineage.submittedNanoseconds
-        }
-        options.conflictSuffix += part.share == nil ? "" : "-\(part.writerKey)"
+        (options.records.origins, options.records.journal) = (origins, journal)
+        options.records.unsynced = unsynced
+        (options.policy.mutation, options.policy.protectsAll) = (user.mutation, isUploadUnknown)
+        var author = part.isInputs ? Lineage(author: "\(task) inputs") : lineage
+        author.submittedNanoseconds = lineage.submittedNanoseconds
+        if !part.isInputs { author.attempt = max(part.attempt ?? 1, 1) }
+        (options.provenance.lineage, options.provenance.writer) = (author, part.writerKey)
+        options.scope.conflictSuffix += part.share == nil ? "" : "-\(part.writerKey)"
         return options
     }
 
@@ -158,9 +154,10 @@ final class LocalMerge {
     )
         -> MergeOptions
     {
-        var options = selection.narrowing(options(for: part))
-        options.isNamedLink = links.contains
-        options.note = { [self] note in
+        var options = options(for: part)
+        selection.narrow(&options.scope)
+        options.policy.isNamedLink = links.contains
+        options.observer.note = { [self] note in
             // A link to what the folder lacks even then had no target in the task either.
             if case .dangling(let path, _) = note, isMirror, selection.isWhole,
                 let here = LocalPath(".").resolved,
@@ -173,7 +170,7 @@ final class LocalMerge {
         }
         if hasEnded {
             searchEdit(in: selection.subpath.isRoot ? destination : ".")
-            options.editNanoseconds = edit?.nanoseconds
+            options.policy.editNanoseconds = edit?.nanoseconds
         }
         return options
     }
@@ -365,19 +362,11 @@ final class LocalMerge {
 }
 
 extension MergeOptions {
-    /// The creation time in a task's ID, in Unix nanoseconds; `nil` if the ID has none.
-    static func submissionTime(of task: String) -> Int64? {
-        guard let high = TaskID(MemberID(task)?.array ?? task)?.value.high, high >> 12 & 0xF == 7
-        else { return nil }
-        let time = Int64(high >> 16).multipliedReportingOverflow(by: 1_000_000)
-        return time.overflow ? nil : time.partialValue
-    }
-
     /// Sets a merge's output marks and `--download` patterns, and reports its files to `local`.
     mutating func heed(_ marks: OutputMarks, patterns: [String]?, _ local: LocalComparison?) {
-        self.marks = marks
-        downloads = patterns.flatMap { $0.isEmpty ? nil : try? DownloadGlobs($0) }
+        provenance.marks = marks
+        provenance.downloads = patterns.flatMap { $0.isEmpty ? nil : try? DownloadGlobs($0) }
         guard let local else { return }
-        (comparison, wasSentInPlace) = (local.comparison, local.wasSentInPlace)
+        (records.comparison, policy.wasSentInPlace) = (local.comparison, local.wasSentInPlace)
     }
 }

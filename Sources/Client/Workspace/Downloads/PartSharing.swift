@@ -32,7 +32,7 @@ final class PartSharing {
                 "another \(noun) has made \(path) a link to a folder; copy them into a "
                     + "new folder, whose name ends with a slash")
         }
-        options.takesContent = true
+        options.scope.takesContent = true
     }
 
     /// Sets the merge options so that a rank or chunk may overwrite its own files and files older
@@ -43,12 +43,12 @@ final class PartSharing {
         _ manifest: TreeManifest, _ reader: PartReader, _ source: BlobDownloader
     ) throws {
         guard let (_, indices) = part.share else { return }
-        options.lineage.group = options.lineage.author
-        options.lineage.author += " \(indices)"
+        options.provenance.lineage.group = options.provenance.lineage.author
+        options.provenance.lineage.author += " \(indices)"
         if part.isInherited, let earlier = task.array?.retryOf {
-            options.earlierUpload = firstUpload
+            options.records.earlierUpload = firstUpload
             // The other chunks of its array are no ancestors of this one.
-            options.lineage.ancestors = options.lineage.ancestors.map {
+            options.provenance.lineage.ancestors = options.provenance.lineage.ancestors.map {
                 earlier.contains($0) ? "\($0) \(indices)" : $0
             }
         }
@@ -56,18 +56,18 @@ final class PartSharing {
         // download's start. Otherwise, if the task ID's timestamp is in the future, one part could
         // overwrite another's file.
         let start = startNanoseconds
-        options.lineage.submittedNanoseconds =
-            options.lineage.submittedNanoseconds.map { min($0, start) }
-        if force { options.forcedUntilNanoseconds = start }
+        options.provenance.lineage.submittedNanoseconds =
+            options.provenance.lineage.submittedNanoseconds.map { min($0, start) }
+        if force { options.policy.forcedUntilNanoseconds = start }
         let replaced = try reader.replacedFiles(of: part, manifest)
-        options.isExcluded = { [local, isExcluded = options.isExcluded] path in
+        options.scope.isExcluded = { [local, isExcluded = options.scope.isExcluded] path in
             if isExcluded(path) { return true }
             if replaced.contains(path) { local.retried.add(path) }
             return replaced.contains(path)
         }
         let values = UInt32(indices).flatMap { task.ranks == nil ? grid?.text(of: $0) : nil }
         let advice = task.ranks == nil && !isApart ? ConflictLines.apartAdvice : nil
-        options.conflict = { [local, noun] in
+        options.observer.conflict = { [local, noun] in
             local.conflicts.add(
                 $0, change: "another \(noun) wrote too, or which has changed here",
                 version: "the version of \(part.label)" + (values.map { " (\($0))" } ?? ""),
@@ -79,9 +79,11 @@ final class PartSharing {
         // The cache is slow to load and save, so use it only if a file will be replaced.
         guard let cache = destination.cache else { return }
         try manifest.forEachEntry(from: source) { entry in
-            guard options.cache == nil, entry.kind != .folder else { return }
+            guard options.records.cache == nil, entry.kind != .folder else { return }
             let name = FileName(Array("\(destination.path)/".utf8) + entry.path.bytes)
-            if Descriptor.workingDirectory.rawStatus(of: name) != nil { options.cache = cache }
+            if Descriptor.workingDirectory.rawStatus(of: name) != nil {
+                options.records.cache = cache
+            }
         }
     }
 
@@ -90,23 +92,25 @@ final class PartSharing {
         _ options: inout MergeOptions, of part: ResultPart, in destination: Download.Destination,
         _ manifest: TreeManifest, _ source: BlobDownloader
     ) throws {
-        let found = try runFolders.find(in: manifest, source, below: options.subpath).filter {
-            !options.isExcluded($0)
+        let found = try runFolders.find(in: manifest, source, below: options.scope.subpath).filter {
+            !options.scope.isExcluded($0)
         }
         guard !found.isEmpty else { return }
         let member = isApart ? nil : part.members(in: task)?.prefix(while: \.isNumber)
         let sweep = task.array?.retryOf?.first ?? task.member?.array ?? task.id
         // Claim the local path, which a copy of one subfolder shares with a copy of all results.
         let top = local.user.real(destination.path)
-        let depth = max(LocalPath("\(options.subpath)").names.count - 1, 0)
+        let depth = max(LocalPath("\(options.scope.subpath)").names.count - 1, 0)
         var (own, suffixes) = (options, [TreePath: String]())
         // A retry without checkpoints starts over, as a second run would.
         if task.array == nil, task.checkpointFolders.isEmpty {
-            own.lineage.ancestors = task.spec?.wholeParents ?? []
+            own.provenance.lineage.ancestors = task.spec?.wholeParents ?? []
         }
-        own.lineage.ancestors += [sweep] + (member.map { ["\(sweep)_\($0)"] } ?? [])
+        own.provenance.lineage.ancestors += [sweep] + (member.map { ["\(sweep)_\($0)"] } ?? [])
         for folder in found
-        where folder != options.subpath || !options.takesContent && !destination.namesCopy {
+        where folder != options.scope.subpath
+            || !options.scope.takesContent && !destination.namesCopy
+        {
             let path = LocalPath("\(folder)").names.dropFirst(depth).joined(separator: "/")
             // The member that is downloaded first keeps the name, also in later downloads.
             let usual =
@@ -118,29 +122,32 @@ final class PartSharing {
                 RunFolders.renamingFact(of: run, isSweep: member != nil, at: "\(top)/\(path)")
             }
             // A step or a retry continues the folder of its parent, under whatever name that has here.
-            let parents = own.lineage.ancestors + (task.spec?.parents(supplying: folder) ?? [])
+            let parents =
+                own.provenance.lineage.ancestors + (task.spec?.parents(supplying: folder) ?? [])
             let owner =
                 member == nil ? parents.last { $0 != sweep && local.origins.knows(fact($0)) } : nil
             let isForeign =
                 !destination.force
-                && (owner != nil || own.isForeign(folder, suffix: usual, in: destination.path))
+                && (owner != nil
+                    || LocalHistory(own).isForeign(
+                        own.scope.localPath(of: folder, in: destination.path) + usual.utf8))
             let unique = ".task-\((owner ?? sweep).suffix(12))" + (member.map { "-\($0)" } ?? "")
             guard let suffix = isForeign ? unique : usual.nonEmpty else { continue }
             if owner == nil { local.origins.claim(fact(sweep)) }
             suffixes[folder] = suffix
-            let isRelative = options.takesContent && !destination.isHomePath
+            let isRelative = options.scope.takesContent && !destination.isHomePath
             let shown =
                 isRelative
-                ? Files.components(path).dropFirst(options.subpath.isRoot ? 0 : 1).joined(
+                ? Files.components(path).dropFirst(options.scope.subpath.isRoot ? 0 : 1).joined(
                     separator: "/") : HomeTargets.shown(folder)
             local.noteSeparated(shown + suffix, isOfSweep: !usual.isEmpty)
         }
         guard !suffixes.isEmpty else { return }
-        if part.share == nil, let member { options.conflictSuffix += "-\(member)" }
-        if let suffix = suffixes.removeValue(forKey: options.subpath) {
-            options.name = (options.name ?? options.subpath.name) + suffix.utf8
+        if part.share == nil, let member { options.scope.conflictSuffix += "-\(member)" }
+        if let suffix = suffixes.removeValue(forKey: options.scope.subpath) {
+            options.scope.name = (options.scope.name ?? options.scope.subpath.name) + suffix.utf8
         }
-        (options.separateFolders, options.cache) = (suffixes, nil)
+        (options.scope.separateFolders, options.records.cache) = (suffixes, nil)
     }
 
     /// Waits until the coarse clock used for file timestamps ticks, and returns the new time in

@@ -50,13 +50,21 @@ package struct RetryRecords {
 }
 
 extension Lineage {
+    /// The creation time in a task's ID, in Unix nanoseconds; `nil` if the ID has none.
+    static func submissionTime(of task: String) -> Int64? {
+        guard let high = TaskID(MemberID(task)?.array ?? task)?.value.high, high >> 12 & 0xF == 7
+        else { return nil }
+        let time = Int64(high >> 16).multipliedReportingOverflow(by: 1_000_000)
+        return time.overflow ? nil : time.partialValue
+    }
+
     /// Describes a task's results.
     init(of task: TaskView) {
         self.init(author: task.id)
         let earlier = RetryRecords().predecessors(of: task)
         ancestors = earlier + (task.spec?.wholeParents ?? [])
-        submittedNanoseconds = MergeOptions.submissionTime(of: earlier.first ?? task.id)
-        parentNanoseconds = task.spec?.wholeParents.compactMap(MergeOptions.submissionTime).min()
+        submittedNanoseconds = Lineage.submissionTime(of: earlier.first ?? task.id)
+        parentNanoseconds = task.spec?.wholeParents.compactMap(Lineage.submissionTime).min()
         resumed = task.spec?.checkpointFolders.compactMap { try? TreePath($0) }.nonEmpty.map {
             (earlier, $0)
         }

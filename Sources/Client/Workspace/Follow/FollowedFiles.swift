@@ -45,15 +45,15 @@ final class FollowedFiles: Rounds, @unchecked Sendable {
     ) throws -> UInt64? {
         guard part.isRound else { return nil }
         // The whole task is the author of these files, so that any rank's or chunk's results replace them.
-        (options.lineage.author, options.unsynced) = (task.id, nil)
-        options.note = { [note = options.note] in
+        (options.provenance.lineage.author, options.records.unsynced) = (task.id, nil)
+        options.observer.note = { [note = options.observer.note] in
             switch $0 {
             // Leave these notes for the final download to report.
             case .untouched, .dangling, .unlinkable, .respelled, .unfollowed: break
             default: note($0)
             }
         }
-        let marks = options.marks
+        let marks = options.provenance.marks
         return MergeRound.begin(
             &options, try listing(), into: path, postpone: postpone,
             isWanted: {

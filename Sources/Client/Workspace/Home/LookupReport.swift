@@ -170,7 +170,7 @@ package struct LookupReport: Sendable {
     /// Whether a path exists, and has not just come home from the task; no dot file does that.
     private func hasStayed(_ path: String) -> Bool {
         guard let status = Files.status(path) else { return false }
-        let start = MergeOptions.submissionTime(of: task.member?.array ?? task.id) ?? .max
+        let start = Lineage.submissionTime(of: task.member?.array ?? task.id) ?? .max
         return home.isHidden(path) || status.changedNanoseconds < start
             || status.isDirectory && LocalPath(path).entries.contains(where: hasStayed)
     }

@@ -80,22 +80,22 @@ final class LiveSyncFiles: Rounds, @unchecked Sendable {
         _ options: inout MergeOptions, for part: ResultPart, of view: TaskView, into path: String,
         _ listing: () throws -> FileListing
     ) throws -> UInt64? {
-        guard options.subpath.isRoot else { return nil }
-        (options.lineage.author, options.lineage.attempt) = (author, 1)
-        options.note = { [note = options.note] in
+        guard options.scope.subpath.isRoot else { return nil }
+        (options.provenance.lineage.author, options.provenance.lineage.attempt) = (author, 1)
+        options.observer.note = { [note = options.observer.note] in
             // Every merge skips the same folders, so report them only in the last merge.
             if case .untouched = $0, !view.isTerminal { return }
             note($0)
         }
         // Each save of a file repeats its conflict.
-        options.conflict = { [self, report = options.conflict] in
+        options.observer.conflict = { [self, report = options.observer.conflict] in
             if conflicts.insert($0).inserted { report($0) }
         }
         // Don't filter final outputs: the node has applied the patterns, and added symlink targets.
         let globs =
             view.outputs?.files == part.files || patterns.isEmpty
             ? nil : try DownloadGlobs(patterns)
-        let isBackdated = options.editNanoseconds != nil
+        let isBackdated = options.policy.editNanoseconds != nil
         return MergeRound.begin(
             &options, try listing(), into: path,
             isWanted: { globs?.matches($0.path, isFolder: $0.kind == .folder) != false },

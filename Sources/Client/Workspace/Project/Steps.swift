@@ -325,7 +325,7 @@ package struct Steps {
     private func standings(of files: [TreePath: StepFile], from step: String)
         -> [TreePath: StepFile.Standing]
     {
-        let since = MergeOptions.submissionTime(of: step) ?? .min
+        let since = Lineage.submissionTime(of: step) ?? .min
         var standings: [TreePath: StepFile.Standing] = [:]
         for (path, file) in files {
             var local = Array("\(project.top)/".utf8) + path.bytes
@@ -339,7 +339,7 @@ package struct Steps {
 
     /// Warns if an ancestor task's outputs will override local edits made since its submission.
     private mutating func noteHiddenEdits(by upload: DependencyView) async {
-        guard MergeOptions.submissionTime(of: upload.task) != nil,
+        guard Lineage.submissionTime(of: upload.task) != nil,
             let files = await files(of: upload)
         else { return }
         let edited = standings(of: files.written, from: upload.task).filter { $1 == .edited }

@@ -49,7 +49,7 @@ package struct LeftBehind: Sendable {
                 "opening a file of a data set for writing copies all of it; if the task does that "
                     + "only to read, open the file read-only")
         }
-        let start = MergeOptions.submissionTime(of: task.id) ?? .max
+        let start = Lineage.submissionTime(of: task.id) ?? .max
         guard let (text, option) = cure(for: output, since: start) else {
             if let program = SystemProgram(missedIn: output, by: spec, shell: variables) {
                 program.advice(node: task.node, typed: .current).forEach(Output.notice)

@@ -24,7 +24,7 @@ extension TaskView {
     /// Whether a local file was modified after this task's submission.
     package func predates(_ path: String) -> Bool {
         Files.target(path).map {
-            $0.modifiedNanoseconds > MergeOptions.submissionTime(of: member?.array ?? id) ?? .max
+            $0.modifiedNanoseconds > Lineage.submissionTime(of: member?.array ?? id) ?? .max
         } ?? false
     }
 

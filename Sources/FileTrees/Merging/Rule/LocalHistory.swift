@@ -1,37 +1,49 @@
-/// Gathers the facts for `MergeRule` from the upload's stamps, the ledger and the journal.
-extension MergeOptions {
-    /// The facts about a local file or link; `stamp` is its status at the folder's last transfer.
-    func facts(about local: FileStatus, stamp: FileStatus? = nil) -> MergeRule.Facts {
+/// Finds the `Standing` of local files, from the upload's stamps, the ledger and the journal.
+package struct LocalHistory {
+    private let lineage: Lineage
+    private let writer: Int
+    private let policy: MergePolicy
+    private let origins, upload: FileOrigins
+    private let journal: ChangeJournal
+    private let isRound: Bool
+
+    package init(_ options: MergeOptions) {
+        (lineage, writer) = (options.provenance.lineage, options.provenance.writer)
+        (origins, journal) = (options.records.origins, options.records.journal)
+        upload = options.records.earlierUpload ?? origins
+        (policy, isRound) = (options.policy, options.round != nil)
+    }
+
+    /// The history of a local file or link; `stamp` is its status at the folder's last transfer.
+    func standing(of local: FileStatus, stamp: FileStatus? = nil) -> Standing {
         let entry = journal.entry(leaving: local)
         // Taking a change back sets the file's ctime, but is no change by the user.
         let original = entry?.isTakenBack == true ? entry?.before : nil
         let isUnchanged =
             lineage.isOld(local) && stamp ?? local == local
-            || lineage.submittedNanoseconds != nil && (earlierUpload ?? origins).wasSent(local)
+            || lineage.submittedNanoseconds != nil && upload.wasSent(local)
             || original.map(lineage.isOld) == true
             || origins.wasDownloaded(local, by: FileOrigins.uploadAuthor)
-                && (!protectsAll || origins.wasDownloaded(local, from: [lineage.task]))
-        var origin = origin(of: local, round: entry?.round)
-        let isForced = local.isUnchanged(since: forcedUntilNanoseconds)
-        if origin == .sibling, isUnchanged || isForced,
-            !journal.confirmed.contains(local.fingerprint)
-        {
-            origin = .download
-        }
+                && (!policy.protectsAll || origins.wasDownloaded(local, from: [lineage.task]))
+        let origin = origin(of: local, round: entry?.round)
+        let isForced = local.isUnchanged(since: policy.forcedUntilNanoseconds)
+        let isOlderSibling =
+            origin == .sibling && (isUnchanged || isForced)
+            && !journal.confirmed.contains(local.fingerprint)
         let mayBeHidden = lineage.parentNanoseconds.map { !local.isUnchanged(since: $0) } ?? false
-        return MergeRule.Facts(
-            origin: origin, hasChanged: !isUnchanged, isProtected: protectsAll || mayBeHidden,
-            isForced: force || isForced)
+        return Standing(
+            isOlderSibling ? .download : origin, hasChanged: !isUnchanged,
+            isProtected: policy.protectsAll || mayBeHidden, isForced: policy.force || isForced)
     }
 
-    func action(for facts: MergeRule.Facts) -> MergeRule.Action {
-        MergeRule.action(for: facts, mutation: mutation)
+    /// What a task that has written its version may do to a local file.
+    func claim(on local: Standing) -> MergeRule.Claim {
+        MergeRule.claim(on: local, mutation: policy.mutation)
     }
 
     /// Whether a local folder has files, of which the task has neither written nor seen any.
-    package func isForeign(_ folder: TreePath, suffix: String, in destination: String) -> Bool {
-        let path = MergeDestination(destination, options: self).localPath(below: folder)
-        var walk = TreeWalk(path + suffix.utf8, opensDirectories: false)
+    package func isForeign(_ folder: [UInt8]) -> Bool {
+        var walk = TreeWalk(folder, opensDirectories: false)
         var hasFiles = false
         while let step = walk.next() {
             guard step.status.isFile, case let local = FileStatus(step.status) else { continue }
@@ -47,8 +59,8 @@ extension MergeOptions {
         return hasFiles
     }
 
-    private func origin(of local: FileStatus, round mark: JournalEntry.Round?) -> MergeRule.Origin {
-        if let mark, mark.writer != writer, round != nil { return .sibling }
+    private func origin(of local: FileStatus, round mark: JournalEntry.Round?) -> Standing.Origin {
+        if let mark, mark.writer != writer, isRound { return .sibling }
         guard origins.wasDownloaded(local) else {
             // A round has brought it, but only the ledger could prove that it is unchanged.
             if mark != nil || journal.reclaimed.contains(local) { return .otherAttempt }
@@ -67,7 +79,7 @@ extension MergeOptions {
         {
             return .ancestor
         }
-        return wasSentInPlace != nil && origins.isFromStep(after: lineage.task, local)
+        return policy.wasSentInPlace != nil && origins.isFromStep(after: lineage.task, local)
             ? .laterStep : .download
     }
 }
