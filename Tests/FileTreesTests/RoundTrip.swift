@@ -87,7 +87,12 @@ final class RoundTrip {
             case .companions(let others, let path, _): lines.append("moved \(others) with \(path)")
             case .unfollowed(let path, _): lines.append("unfollowed \(path)")
             case .outdated(let path, _): lines.append("outdated \(path)")
-            case .unkept(let path, _): lines.append("unkept \(path)")
+            case .swept(let path): lines.append("swept \(path)")
+            case .expired(let path): lines.append("expired \(path)")
+            case .evicted(let path, _): lines.append("evicted \(path)")
+            case .unrecorded: lines.append("unrecorded")
+            case .newStore(let path): lines.append("new store \(path.suffix(12))")
+            case .grown(_, let sizeBytes): lines.append("grown to \(sizeBytes >> 20)")
             case .backdated: lines.append("backdated")
             case .partial(let path): lines.append("partial \(path)")
             }

@@ -27,14 +27,14 @@ import Testing
         trip.undo()
         try trip.local("rm -rf .magpie")
         #expect(try trip.scratch.inventory("here") == before)
-        #expect(trip.journals.files().isEmpty && trip.journals.ownStore.units.isEmpty)
+        #expect(trip.journals.files().isEmpty && trip.journals.stores.own.units.isEmpty)
     }
 
     @Test func `a file that was extended is kept as a length and a checksum`() throws {
         try trip.run("printf 1 > log")
         try trip.task("printf 2 >> log")
         try trip.fetch()
-        #expect(trip.journals.ownStore.units.isEmpty)
+        #expect(trip.journals.stores.own.units.isEmpty)
         #expect(try trip.undo() == ["restored log"] && trip.files == "log=1")
         #expect(try trip.undo() == ["removed log"] && trip.files == "")
     }
@@ -90,10 +90,54 @@ import Testing
         #expect(trip.undo() == ["restored a"])
     }
 
-    @Test func `a journal that cannot be written is reported`() throws {
+    @Test func `without a journal, an old version becomes a backup, or else stays`() throws {
         try trip.local("echo old > f; touch ../journal")
         try trip.run("echo new > f")
-        #expect(try trip.files == "f=new" && trip.notes == ["unkept f"])
+        #expect(try [trip.files, trip.kept] == ["f=new", "f=old"] && trip.notes == ["replaced f"])
+        try trip.local("rm -r .magpie; touch .magpie")
+        try trip.run("echo newer > f")
+        #expect(try trip.files == "f=new f.task=newer" && trip.notes == ["beside f.task"])
+    }
+
+    @Test func `only a small backup has a second name`() throws {
+        try trip.local("echo old > small; seq 300000 > large; chmod a-w small large")
+        try trip.run("rm -f small large; echo new | tee small large")
+        #expect(try trip.local("stat -c %h .magpie/replaced/*/{small,large}") == "2\n1\n")
+    }
+
+    @Test func `a line names the store each time that it doubles`() throws {
+        var notes: [String] = []
+        for turn in 0...14 {
+            // Blocks count, but the zeros need not travel.
+            try trip.local("rm -f model; fallocate -l 10M model")
+            try trip.run("echo \(turn) > model")
+            notes += trip.notes
+        }
+        #expect(notes == ["grown to 70", "grown to 130"])
+    }
+
+    @Test func `undo spares a file that is open for writing`() throws {
+        try trip.local("echo old | tee log other")
+        try trip.run("echo new | tee log other")
+        let log = try #require(Descriptor(path: trip.scratch["here/log"], O_WRONLY | O_APPEND))
+        #expect(trip.undo() == ["changed log", "restored other"])
+        #expect(log.write(Array("row".utf8)))
+        #expect(try trip.local("cat log") == "new\nrow" && trip.kept == "log=old other=new")
+    }
+
+    @Test(arguments: ["ck9 ck10", "ck9"])
+    func `undo keeps the order by ctime`(replaced: String) throws {
+        try trip.local("echo old > ck9")
+        trip.scratch.settle()
+        try trip.local("echo old > ck10")
+        try trip.run("echo new | tee \(replaced)")
+        trip.scratch.settle()
+        trip.undo()
+        #expect(
+            try trip.local("stat -c '%.9Z %n' ck* | sort -sn -k1,1 | cut -d' ' -f2")
+                == "ck9\nck10\n")
+        try trip.fetch()
+        #expect(trip.notes.isEmpty)
     }
 
     @Test func `the journal of a long run stays short`() throws {
@@ -133,19 +177,18 @@ import Testing
         try trip.local("echo old > small; seq 300000 > large")
         try trip.run("echo new | tee small large")
         try trip.scratch.shell("touch -d '\(days) days ago' journal/downloads/*")
-        trip.journals.prune()
+        StoreSurvey(trip.journals).expire()
         #expect(
-            trip.undo().joined(separator: " ") == outcome && trip.journals.ownStore.units.isEmpty)
+            trip.undo().joined(separator: " ") == outcome && trip.journals.stores.own.units.isEmpty)
     }
 
     /// Each row has the versions' sizes from the latest download on, the free space, and what goes, in GiB.
     @Test(
         arguments: [
             ([1, 4, 5], 900, []), ([2, 4, 5], 900, [5]), ([6, 1, 4], 900, [4]),
-            ([12, 1], 900, [1]),
-            ([1, 1, 3], 25, [3]), ([4, 1], 25, [4]),
+            ([12, 1], 900, [1]), ([1, 1, 3], 25, [3]), ([4, 1], 25, [1]), ([30], 10, []),
         ] as [([UInt64], UInt64, [UInt64])])
-    func `the largest versions go first, but the latest download's last`(
+    func `the largest versions go first, but never the latest download's`(
         sizes: [UInt64], free: UInt64, gone: [UInt64]
     ) {
         let units = sizes.enumerated().map {
@@ -160,7 +203,7 @@ import Testing
     }
 
     /// No hard link leads out of a bind mount.
-    @Test(.needsRoot) func `without hard links, a download copies, and says what it does not keep`()
+    @Test(.needsRoot) func `without hard links, a download copies, and backs up what is too large`()
         throws
     {
         let size = KeptVersions.copiedSizeBytesMax + 1
@@ -168,8 +211,8 @@ import Testing
         defer { _ = try? trip.local("umount d") }
         try trip.run("mkdir -p d; echo old > d/small; truncate -s \(size) d/large")
         try trip.run("mkdir -p d; echo new | tee d/small d/large")
-        #expect(trip.notes == ["unkept d/large"])
-        #expect(trip.undo() == ["expired d/large", "restored d/small"])
-        #expect(try trip.files == "d/ d/large=new d/small=old")
+        #expect(trip.notes == ["replaced d/large", "new store .magpie/undo"])
+        #expect(trip.undo() == ["restored d/large", "restored d/small"])
+        #expect(try trip.local("stat -c %s d/large; cat d/small") == "\(size)\nold\n")
     }
 }

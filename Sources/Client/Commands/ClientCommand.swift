@@ -7,6 +7,7 @@ import JobRuntime
 import Model
 import Setup
 import Slurm
+import Workspace
 
 /// Runs the `client` program with this process's arguments.
 package func runClient() async { await ClientCommand.main() }
@@ -74,6 +75,7 @@ struct ClientCommand: AsyncParsableCommand {
         if CommandLine.arguments.dropFirst() == [SSHBridge.argument] {
             Glibc.exit((try? await SSHBridge.run()) == nil ? 1 : 0)
         }
+        RecordedDownloads.expireIfDue()
         if let (tool, words) = SlurmTool.called(by: CommandLine.arguments) {
             Glibc.exit(await tool.run(words, check: checkArguments))
         }

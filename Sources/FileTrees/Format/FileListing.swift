@@ -106,9 +106,13 @@ struct ItemReader {
     /// A digest of a file's content that does not depend on how it was packed.
     mutating func identity(of item: FileListing.Item) throws -> BlobDigest {
         guard item.entry.sizeBytes > TreeBuilder.packedSizeBytesMax else {
-            let content = try content(of: item) + item.entry.linkTarget
-            return BlobDigest(hashing: [item.entry.kind.rawValue] + content)
+            return Self.identity(
+                ofSmall: item.entry.kind, try content(of: item) + item.entry.linkTarget)
         }
         return BlobDigest(hashing: item.extents.flatMap(\.blob.bytes))
+    }
+
+    static func identity(ofSmall kind: TreeEntryKind, _ content: [UInt8]) -> BlobDigest {
+        BlobDigest(hashing: [kind.rawValue] + content)
     }
 }

@@ -18,6 +18,10 @@ package struct OutputMarks: Hashable, Sendable {
     /// The input files among the outputs (`carried`) that the task rewrote with identical content;
     /// empty if there are more than `rewrittenMax`.
     package var rewritten: Set<TreePath> = []
+    /// The files that hold Git's `HEAD`, a branch or the stash, if the task has changed them.
+    ///
+    /// They are listed even if `--download` keeps them out of the outputs.
+    package var git: Set<TreePath> = []
     /// The names that the task asked for in its home and did not find, relative to that home.
     ///
     /// `FOLDER/*` stands for a listing of the folder.
@@ -35,6 +39,7 @@ package struct OutputMarks: Hashable, Sendable {
     private static let unchangedFolder = TreePath(unchecked: Array("unchanged".utf8))
     private static let carriedFolder = TreePath(unchecked: Array("carried".utf8))
     private static let rewrittenFolder = TreePath(unchecked: Array("rewritten".utf8))
+    private static let gitFolder = TreePath(unchecked: Array("git".utf8))
     private static let lookedFolder = TreePath(unchecked: Array("looked".utf8))
 
     package init() {}
@@ -50,13 +55,14 @@ package struct OutputMarks: Hashable, Sendable {
             if let path = entry.path.relative(to: Self.unchangedFolder) { unchanged.insert(path) }
             if let path = entry.path.relative(to: Self.carriedFolder) { carried.insert(path) }
             if let path = entry.path.relative(to: Self.rewrittenFolder) { rewritten.insert(path) }
+            if let path = entry.path.relative(to: Self.gitFolder) { git.insert(path) }
             if let path = entry.path.relative(to: Self.lookedFolder) { looked.insert(path) }
         }
     }
 
     /// Whether no path is marked, so that no marks need to be stored.
     package var isEmpty: Bool {
-        deleted.isEmpty && unchanged.isEmpty && carried.isEmpty && looked.isEmpty
+        deleted.isEmpty && unchanged.isEmpty && carried.isEmpty && looked.isEmpty && git.isEmpty
     }
 
     /// Whether the task itself wrote this output's content.
@@ -81,7 +87,7 @@ package struct OutputMarks: Hashable, Sendable {
         let kinds = [
             (Self.deletedFolder, deleted), (Self.unchangedFolder, unchanged),
             (Self.carriedFolder, carried), (Self.rewrittenFolder, rewritten),
-            (Self.lookedFolder, looked),
+            (Self.lookedFolder, looked), (Self.gitFolder, git),
         ]
         for (folder, paths) in kinds {
             for path in paths.map({ folder.appending($0.bytes[...]) })

@@ -19,7 +19,8 @@ package final class ChangeJournal {
     private let header: JournalHeader
     private let versions: KeptVersions?
     private var log: JournalLog
-    private var hasMadeRoom = false
+    /// Why the journal could not be written, and whether the user has been told.
+    private var failure: (error: FileTreeError?, isTold: Bool) = (nil, false)
     /// The folder of the latest change, and its real path.
     private var latest: (folder: Descriptor, path: TreePath)?
 
@@ -54,6 +55,7 @@ package final class ChangeJournal {
         let lock = try folder?.lock(header.root, wait: wait)
         if log.begin() { offers = [:] }
         defer {
+            failure.error = failure.error ?? log.failure
             log.end()
             versions?.close()
             latest = nil
@@ -64,20 +66,25 @@ package final class ChangeJournal {
 
     /// Flushes the journal to the disk, and removes old versions if that is due.
     package func sync() {
-        guard log.sync() else { return }
-        for path in versions?.prune() ?? [] {
-            note(.unkept(path, cause: "the disk has too little room"))
+        if let error = failure.error, !failure.isTold, folder?.files().isEmpty == false {
+            failure.isTold = true
+            note(.unrecorded(cause: "\(error)"))
         }
+        if log.sync() { versions?.survey().forEach(note) }
     }
 
     /// Removes kept versions from a full disk; `false` if it has none.
-    package func makeRoom(in destination: String) -> Bool {
-        guard versions?.makeRoom(in: destination) == true else { return false }
-        if !hasMadeRoom {
-            note(.unkept("large files of earlier downloads", cause: "the disk was full"))
-        }
-        hasMadeRoom = true
+    func makeRoom(in destination: String) -> Bool {
+        guard let notes = versions?.makeRoom(in: destination) else { return false }
+        notes.forEach(note)
         return true
+    }
+
+    /// The files whose content the download has replaced, by their absolute paths, with their mtimes.
+    package var replacedFiles: [(path: String, nanoseconds: Int64)] {
+        log.entries.values.filter {
+            $0.before?.kind == .file && $0.after?.kind == .file && $0.changesContent
+        }.sorted { $0.path < $1.path }.map { ("/\($0.path)", $0.after?.modifiedNanoseconds ?? 0) }
     }
 
     // MARK: Changes
@@ -102,39 +109,39 @@ package final class ChangeJournal {
 
     /// Begins a change that replaces or removes a file or link, by keeping that.
     ///
+    /// What cannot be kept for `undo` becomes a backup.
+    ///
     /// - Parameters:
     ///   - file: The file or link.
     ///   - local: Its status.
-    ///   - place: Where it goes in `.magpie/replaced`; with `nil`, it is only kept for `undo`.
+    ///   - place: Where a backup goes in `.magpie/replaced`.
+    ///   - cause: Why it needs one; with `nil`, it is only kept for `undo`.
     ///   - isRound: Whether a later round may have to put it back.
-    /// - Returns: The entry for `record`, and the folder of the backup, if one was made.
-    /// - Throws: If a backup has failed.
+    /// - Returns: The entry for `record`, and any backup; `nil` if it can be kept nowhere, and must stay.
+    /// - Throws: If a backup that has a `cause` has failed.
     func keep(
-        _ file: LocalFile, being local: FileStatus, at place: ReplacedFiles.Place?,
-        isRound: Bool = false
-    ) throws(FileTreeError) -> (entry: JournalEntry, folder: String?) {
+        _ file: LocalFile, being local: FileStatus,
+        at place: @autoclosure () -> ReplacedFiles.Place,
+        because cause: BackupCause?, isRound: Bool = false
+    ) throws(FileTreeError) -> (entry: JournalEntry, backup: Backup?)? {
         var entry = draft(file, being: local)
-        if place == nil, entry.version == .inPlace {
-            var failure = log.prepare() ? nil : log.failure
-            do throws(FileTreeError) {
-                if failure == nil, let path = try versions?.keep(file, being: local) {
-                    entry.version = .kept(path)
-                    return (entry, nil)
-                }
-            } catch {
-                failure = error
-            }
-            guard isRound else {
-                if let failure { note(.unkept(file.path, cause: "\(failure)")) }
-                entry.version = .nowhere
+        if cause == nil, entry.version == .inPlace, let versions {
+            do throws(KeepingObstacle) {
+                guard log.prepare() else { throw .failure(log.failure.map { "\($0)" } ?? "") }
+                entry.version = .kept(try versions.keep(file, being: local))
                 return (entry, nil)
+            } catch {
+                guard let folder = try? backUp(file, at: place(), for: &entry) else { return nil }
+                return (entry, Backup(folder: folder, cause: .unkept(error)))
             }
-        } else if place == nil, entry.previous != nil {
-            // This download has brought that version itself.
+        }
+        if cause == nil, entry.version == .inPlace ? !isRound : entry.previous != nil {
+            // There is no `undo` inside a task; or this download has brought that version itself.
+            if entry.version == .inPlace { entry.version = .nowhere }
             return (entry, nil)
         }
-        let folder = try backUp(file, at: place ?? header.backup(of: entry.path), for: &entry)
-        return (entry, folder)
+        let folder = try backUp(file, at: place(), for: &entry)
+        return (entry, Backup(folder: folder, cause: cause ?? .history))
     }
 
     /// Puts a file into `.magpie/replaced`, and returns the folder; `copies` lets it grow in place.
@@ -146,7 +153,7 @@ package final class ChangeJournal {
         if entry.version == .inPlace {
             entry.version =
                 backup.folder.realPath.map { .kept($0.appending(backup.name[...])) } ?? .nowhere
-            if log.prepare() { entry.spare = versions?.link(backup) }
+            if log.prepare() { entry.spare = versions?.addSpare(of: backup, from: file) }
         }
         return folder
     }
@@ -164,14 +171,16 @@ package final class ChangeJournal {
     }
 
     /// Removes a file or link that has not changed since `local`, after keeping it as `keep` does.
-    func remove(_ file: LocalFile, being local: FileStatus, to place: ReplacedFiles.Place?)
-        throws(FileTreeError) -> (isRemoved: Bool, folder: String?)
-    {
-        let (entry, folder) = try keep(file, being: local, at: place)
-        guard file.isStill(local) else { return (false, nil) }
+    func remove(
+        _ file: LocalFile, being local: FileStatus, to place: ReplacedFiles.Place,
+        because cause: BackupCause?
+    ) throws(FileTreeError) -> (isRemoved: Bool, backup: Backup?) {
+        guard let (entry, backup) = try keep(file, being: local, at: place, because: cause),
+            file.isStill(local)
+        else { return (false, nil) }
         record(entry, leaving: nil, round: nil)
         try file.remove()
-        return (true, folder)
+        return (true, backup)
     }
 
     /// Removes a folder if it is empty.
@@ -215,7 +224,7 @@ package final class ChangeJournal {
                 || reclaimed.contains(local)
         else { return release(entry) }
         guard entry.hasOldVersion else {
-            note(.unkept(reversal.file.path, cause: "it has expired, so the running task's stays"))
+            note(.expired(reversal.file.path))
             return release(entry)
         }
         if local.kind == .folder {
@@ -225,10 +234,9 @@ package final class ChangeJournal {
             let path = reversal.file.path
             note(
                 entry.before == nil
-                    ? .withdrawn(path, keptIn: folder) : .replaced(path, keptIn: folder))
+                    ? .withdrawn(path, keptIn: folder) : .replaced(path, Backup(folder: folder)))
         }
         try reversal.run(origins)
-        if case .kept(let path) = entry.version { versions?.forget(path) }
         log.add(
             JournalEntry(
                 path: entry.path, before: entry.before, version: .inPlace,

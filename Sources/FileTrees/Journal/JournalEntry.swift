@@ -43,6 +43,9 @@ struct JournalEntry: Equatable {
         return version == .inPlace && !isAltered && before.isSameVersion(as: after)
     }
 
+    /// Whether the path had or has a file or link, and not only a folder.
+    var isOfFile: Bool { [before, after].contains { $0 != nil && $0?.kind != .folder } }
+
     /// Whether `local` is what the download has left, or a copy of it that an `undo` has put back.
     func leaves(_ local: FileStatus) -> Bool {
         local.isSameVersion(as: after) || local.isSameVersion(as: previous)

@@ -17,16 +17,19 @@ package struct JournalHeader: Equatable, Sendable {
     package var top = "", path = ""
     /// Identifies the command, which may download several tasks.
     package var command = ""
+    /// The name of the host on which the command ran; empty in the journals of 0.7.0.
+    package var machine = ""
 
     package init() {}
 
     fileprivate static var fields: [WritableKeyPath<JournalHeader, String>] {
-        [\.task, \.name, \.program, \.root, \.start, \.home, \.top, \.path, \.command]
+        [\.task, \.name, \.program, \.root, \.start, \.home, \.top, \.path, \.command, \.machine]
     }
 
-    /// Where a local file is backed up: in the project if it lies there, and otherwise in the home.
+    /// Where a local file is backed up: in the home if it lies there and outside the project.
     func backup(of real: TreePath) -> ReplacedFiles.Place {
-        let top = TreePath(real: root).contains(real) || home.isEmpty ? root : home
+        let isInHome = !home.isEmpty && TreePath(real: home).contains(real)
+        let top = isInHome && !TreePath(real: root).contains(real) ? home : root
         return .init(folder: top, names: (real.relative(to: TreePath(real: top)) ?? real).names)
     }
 }
@@ -41,7 +44,7 @@ package struct JournalFile: Sendable {
     private static let recordSizeBytesMax = 64 << 10
 
     /// The file's name, which is also that of its kept versions.
-    var name: String { Files.components(path).last ?? "" }
+    package var name: String { Files.components(path).last ?? "" }
 
     var status: FileStatus? { Files.status(path).map { FileStatus($0) } }
 
@@ -87,7 +90,7 @@ package struct JournalFile: Sendable {
         }
         guard try reader.raw(format.count) == format[...] else { throw .malformed }
         var (first, header, entries) = (try next(), JournalHeader(), [JournalEntry]())
-        for field in JournalHeader.fields {
+        for field in JournalHeader.fields where field != \.machine || first.remaining > 0 {
             header[keyPath: field] = try first.string(max: recordSizeBytesMax)
         }
         while entries.count < entryCountMax, var body = try? next(),

@@ -4,40 +4,42 @@ import Model
 /// The folder with the journals of a user's downloads, which no clone or task can supply.
 package struct JournalFolder: Sendable {
     let path: String
+    /// Where the versions of those downloads are.
+    package let stores: VersionStores
 
-    /// Beyond these bounds, the oldest journals go, with their versions.
-    static let fileCountMax = 10_000
-    static let sizeBytesMax: UInt64 = 1 << 30
-    /// The time after which old versions are looked for, even if few have been added.
-    private static let surveySeconds: Int64 = 600
     /// `F_OFD_SETLK`: such a lock belongs to its descriptor, and so also excludes other threads.
     private static let setLock: Int32 = 37
 
     /// Uses the folder at `path`, which is created when it is first written.
-    package init(at path: String) { self.path = path }
+    package init(at path: String) { (self.path, stores) = (path, VersionStores(home: path)) }
 
     private var filesPath: String { "\(path)/downloads" }
-    /// Has a link to each `VersionStore` on another file system.
-    private var storesPath: String { "\(path)/stores" }
+    /// Has a file for each project, which names its latest attached run.
+    var runsPath: String { "\(path)/runs" }
+
+    /// Whether any download has used the folder.
+    var exists: Bool { Files.exists(filesPath) }
 
     /// All journals, or those that may be of one task; the one that was written last comes first.
     package func files(of task: String? = nil) -> [JournalFile] {
         let ending = task.map(Self.ending) ?? ""
         return Files.names(in: filesPath).filter { $0.hasSuffix(ending) && !$0.contains(".") }
             .map { (Files.status("\(filesPath)/\($0)")?.modifiedNanoseconds ?? 0, $0) }
-            .sorted(by: >).map { JournalFile(path: "\(filesPath)/\($1)") }
+            .sorted(by: >).map { file(named: $1) }
     }
+
+    func file(named name: String) -> JournalFile { JournalFile(path: "\(filesPath)/\(name)") }
 
     func newFile(of task: String) -> JournalFile {
         let random = String(UInt32.random(in: 0 ... .max), radix: 36)
-        return JournalFile(path: "\(filesPath)/\(FileClock.now)-\(random)\(Self.ending(task))")
+        return file(named: "\(FileClock.now)-\(random)\(Self.ending(task))")
     }
 
     /// Locks the journals of one destination, until the result is released.
     ///
     /// It calls `wait` while another client has the lock. Where files cannot be locked, it goes on.
     func lock(_ root: String, wait: () throws -> Void) rethrows -> Descriptor? {
-        if !Files.exists(filesPath) { try? Files.makeDirectory(filesPath) }
+        if !exists { try? Files.makeDirectory(filesPath) }
         guard let file = Descriptor(path: "\(path)/lock", O_RDWR | O_CREAT) else { return nil }
         var range = flock()
         (range.l_type, range.l_len) = (Int16(F_WRLCK), 1)
@@ -49,63 +51,42 @@ package struct JournalFolder: Sendable {
         return file
     }
 
-    // MARK: Versions
-
-    /// The store for versions on this folder's own file system.
-    var ownStore: VersionStore { VersionStore(path: "\(Files.realPath(path))/versions") }
-
-    /// All stores that can be reached now.
-    var stores: [VersionStore] {
-        [ownStore]
-            + Files.names(in: storesPath).compactMap { Files.linkTarget("\(storesPath)/\($0)") }
-            .filter { Files.exists($0) && Files.realPath($0) == $0 }.map(VersionStore.init)
-    }
-
-    /// Makes a store in a destination on another file system, which hard links cannot leave.
-    func addStore(in destination: String) -> VersionStore? {
-        let ours = try? OutputFolder.destination(destination).enterOurs("undo")
-        // Other users and machines may share the destination, and each removes what it has no journal for.
-        let name = "\(geteuid())-\(String(Files.inode(path), radix: 36))"
-        guard let real = (try? ours?.enter(Array(name.utf8)))?.realPath else { return nil }
-        try? Files.makeDirectory(storesPath)
-        symlink("/\(real)", "\(storesPath)/\(real.stableHash)")
-        return VersionStore(path: "/\(real)")
-    }
-
-    /// Removes a journal and its versions.
+    /// Removes a journal and its versions; the caller holds its lock.
     func remove(_ file: JournalFile) {
         unlink(file.path)
-        for store in stores { store.removeVersions(of: file.name) }
+        for store in stores.all { store.removeVersions(of: file.name) }
     }
 
-    /// Counts newly kept bytes, and returns whether it is time for `prune`.
-    func isSurveyDue(adding sizeBytes: UInt64, budgetBytes: UInt64) -> Bool {
-        let (mark, now) = ("\(path)/surveyed", Int64(time(nil)))
-        let fields = Files.text(mark)?.split(separator: " ").compactMap { Int64($0) } ?? []
-        let (last, added) = (fields.first ?? 0, UInt64(clamping: fields.last ?? 0) + sizeBytes)
-        let isDue = !(now - Self.surveySeconds...now).contains(last) || added >= budgetBytes / 100
-        try? Files.write(text: isDue ? "\(now) 0" : "\(last) \(added)", to: mark)
-        return isDue
-    }
-
-    /// Removes the journals and versions that are too old or too many.
-    func prune() {
-        // Journals come before their versions, so list them afterwards.
-        let surveys = stores.map { ($0, $0.units) }
-        var (ages, sizeBytes) = ([String: Duration](), UInt64(0))
-        for (rank, file) in files().enumerated() {
-            guard let status = file.status else { continue }
-            let age = Duration.nanoseconds(FileClock.now - status.modifiedNanoseconds)
-            sizeBytes += status.sizeBytes
-            if age > VersionStore.smallLifetime || rank >= Self.fileCountMax
-                || rank > 0 && sizeBytes > Self.sizeBytesMax
-            {
-                unlink(file.path)
-            } else {
-                ages[file.name] = age
-            }
+    /// Removes journals and their versions; `wait` is called while a download has their folder.
+    package func forget(_ files: [JournalFile], wait: () -> Void) {
+        for (root, files) in Dictionary(grouping: files, by: { $0.header?.root ?? "/" }) {
+            withExtendedLifetime(lock(root, wait: wait)) { for file in files { unlink(file.path) } }
         }
-        for (store, units) in surveys { store.prune(units, ages: ages) }
+        StoreSurvey(self).expire()
+    }
+
+    // MARK: Attached runs
+
+    /// Notes that an attached run begins in a project, so that `undo` can tell if it brings nothing.
+    package func noteRun(_ label: String, in start: String) {
+        guard exists else { return }
+        mkdir(runsPath, 0o700)
+        try? Files.write(text: label, to: runPath(in: start))
+    }
+
+    /// The label of a project's latest attached run, if that began after a download's last change.
+    package func run(in start: String, after file: JournalFile) -> String? {
+        guard let began = Files.status(runPath(in: start))?.modifiedNanoseconds,
+            began > file.status?.modifiedNanoseconds ?? .max
+        else { return nil }
+        return Files.text(runPath(in: start))
+    }
+
+    /// Forgets a project's latest attached run.
+    package func forgetRun(in start: String) { unlink(runPath(in: start)) }
+
+    private func runPath(in start: String) -> String {
+        "\(runsPath)/\(TreePath(real: start).stableHash)"
     }
 
     private static func ending(_ task: String) -> String {

@@ -1,22 +1,21 @@
 import Glibc
 
-/// Keeps the files that one download replaces for `undo`, as hard links where it can.
+/// Keeps the files that one download replaces for `undo`, each on its own file system.
 final class KeptVersions {
     private let folder: JournalFolder
     private let journal: String
     private let root: String
-    private lazy var ownStore = folder.ownStore
-    /// The store for each other file system, by device number.
-    private var others: [UInt64: VersionStore] = [:]
+    private lazy var ownStore = folder.stores.own
+    private lazy var ownDevice = Files.target(folder.path)?.st_dev
+    private lazy var rootDevice = Files.target(root)?.st_dev
+    /// The stores on other file systems, by device number.
+    private var others: [dev_t: VersionStore] = [:]
     private var openFolders: [String: OutputFolder] = [:]
-    /// For each `VersionStore.Unit` that has got a version, the first file's path.
-    private var subjects: [String: String] = [:]
-    private var addedBytes: UInt64 = 0
+    /// The stores that have got a version since the last survey, and the size of those versions.
+    private var added: (stores: Set<String>, sizeBytes: UInt64) = ([], 0)
     private var copiedBytes: UInt64 = 0
-    private var homeCount = 0
+    private var notes: [MergeNote] = []
 
-    /// How many small files of another file system are copied to where `git clean` cannot remove them.
-    private static let homeCountMax = 100
     /// How much a download copies where hard links do not work.
     static let copiedSizeBytesMax: UInt64 = 256 << 20
 
@@ -24,74 +23,113 @@ final class KeptVersions {
         (self.folder, self.journal, self.root) = (folder, journal.name, root)
     }
 
-    /// Keeps a file or link, and returns the real path of the version.
-    func keep(_ file: LocalFile, being status: FileStatus) throws(FileTreeError) -> TreePath {
-        let device = UInt64(file.folder.file.rawStatus?.st_dev ?? 0)
-        var slot = try slot(for: status, in: others[device] ?? ownStore)
-        var isKept = file.link(to: slot.file)
-        let isAcross = !isKept && errno == EXDEV
-        if isAcross || others[device] != nil, status.sizeBytes < VersionStore.largeSizeBytes,
-            homeCount < Self.homeCountMax,
-            let own = try? self.slot(for: status, in: ownStore),
-            (try? file.copy(to: own.file)) != nil
-        {
-            if isKept { try? slot.file.remove() }
-            (slot, isKept, homeCount) = (own, true, homeCount + 1)
-        } else if isAcross, others[device] == nil {
-            let isInRoot = Files.target(root).map { UInt64($0.st_dev) } == device
-            others[device] =
-                folder.addStore(in: isInRoot ? root : file.folder.localPath) ?? ownStore
-            slot = try self.slot(for: status, in: others[device] ?? ownStore)
-            isKept = file.link(to: slot.file)
+    /// Keeps a file or link, as a hard link if it can, and returns the real path of the version.
+    func keep(_ file: LocalFile, being status: FileStatus) throws(KeepingObstacle) -> TreePath {
+        let device = file.folder.file.rawStatus?.st_dev ?? 0
+        var (store, version) = (ownStore, LocalFile?.none)
+        var isAcross = device != ownDevice
+        if !isAcross {
+            version = try link(file, being: status, into: store)
+            // No hard link leads out of a bind mount either.
+            isAcross = version == nil && errno == EXDEV
         }
-        if !isKept {
-            guard copiedBytes + status.sizeBytes <= Self.copiedSizeBytesMax else {
-                throw FileTreeError(
-                    .limit,
-                    "hard links do not work there, and a download copies at most "
-                        + "\(Self.copiedSizeBytesMax >> 20) MiB")
-            }
-            try file.copy(to: slot.file)
-            copiedBytes += status.sizeBytes
+        if isAcross {
+            store = try otherStore(on: device, for: file)
+            version = try link(file, being: status, into: store)
         }
-        addedBytes += max(status.sizeBytes, 4_096)
-        if subjects[slot.unit] == nil { subjects[slot.unit] = file.path }
-        return TreePath(real: slot.file.path)
+        let kept = if let version { version } else { try copy(file, being: status, into: store) }
+        count(status, in: store)
+        return TreePath(real: kept.path)
     }
 
-    /// Gives a backup a second name outside the user's folders, if a hard link can do that.
-    func link(_ backup: LocalFile) -> TreePath? {
-        guard let status = backup.status, let slot = try? slot(for: status, in: ownStore),
-            backup.link(to: slot.file)
+    /// Gives a small backup a second name outside the user's folders, if a hard link can do that.
+    ///
+    /// A large one gets none, so that deleting it frees its room; nor does one from another disk.
+    func addSpare(of backup: LocalFile, from file: LocalFile) -> TreePath? {
+        guard let status = backup.status, status.sizeBytes < VersionStore.largeSizeBytes,
+            [backup, file].allSatisfy({ $0.folder.file.rawStatus?.st_dev == ownDevice }),
+            let spare = try? link(backup, being: status, into: ownStore)
         else { return nil }
-        addedBytes += max(status.sizeBytes, 4_096)
-        return TreePath(real: slot.file.path)
+        count(status, in: ownStore)
+        return TreePath(real: spare.path)
     }
 
     /// Forgets the open folders, which another client may remove between two batches.
-    func close() { openFolders = [:] }
+    func close() { (openFolders, others) = ([:], [:]) }
 
-    /// Removes versions on the file system of `destination`; `false` if it has none.
-    func makeRoom(in destination: String) -> Bool {
+    /// Removes versions on the file system of `destination`; `nil` if it has none.
+    func makeRoom(in destination: String) -> [MergeNote]? {
         close()
         let device = (Files.target(destination) ?? Files.target(root)).map { UInt64($0.st_dev) }
-        return folder.stores.contains { $0.device == device && $0.makeRoom() }
+        return StoreSurvey(folder).makeRoom(on: device)
     }
 
-    /// Removes old versions if that is due; returns paths whose versions from this download are gone.
-    func prune() -> [String] {
-        let budget = others.values.reduce(ownStore.budgetBytes) { min($0, $1.budgetBytes) }
-        if folder.isSurveyDue(adding: addedBytes, budgetBytes: budget) { folder.prune() }
-        defer { (addedBytes, subjects) = (0, [:]) }
-        return subjects.filter { !Files.exists($0.key) }.values.sorted()
+    /// Removes old versions if that is due, and returns what the user must know about the stores.
+    func survey() -> [MergeNote] {
+        defer { (added, notes) = (([], 0), []) }
+        let survey = StoreSurvey(folder)
+        let freeBytes = added.stores.map { VersionStore(path: $0).freeBytes }.min() ?? .max
+        let isDue = survey.isDue(
+            adding: added.sizeBytes, budgetBytes: VersionStore.budgetBytes(of: freeBytes))
+        return notes + (isDue ? survey.prune(grown: added.stores) : [])
     }
 
-    /// Notes that a version has returned to the user's folder.
-    func forget(_ version: TreePath) { subjects["/\(version)"] = nil }
+    /// The project's store, or for a linked folder on a third disk the one that the user has offered.
+    private func otherStore(on device: dev_t, for file: LocalFile) throws(KeepingObstacle)
+        -> VersionStore
+    {
+        if let known = others[device] { return known }
+        if device == rootDevice {
+            guard let store = folder.stores.add(inProject: root) else {
+                throw .failure("could not create \(VersionStores.projectPath)")
+            }
+            if folder.stores.nextToldBytes(of: store) == nil {
+                notes.append(.newStore("\(root)/\(VersionStores.projectPath)"))
+                folder.stores.setNextToldBytes(0, of: store)
+            }
+            others[device] = store
+            return store
+        }
+        let above = sequence(first: file.folder.realPath ?? .root) { $0.isRoot ? nil : $0.parent }
+            .map { "/\($0)" }.prefix { Files.status($0)?.st_dev == device }
+        guard let store = folder.stores.add(inOffered: Array(above)) else {
+            let top = above.last { Files.owner(ofEntry: $0) == geteuid() }
+            throw .otherDisk(offer: top.map { "\($0)/\(VersionStores.offeredName)" })
+        }
+        others[device] = store
+        return store
+    }
 
-    private func slot(for status: FileStatus, in store: VersionStore) throws(FileTreeError) -> (
-        file: LocalFile, unit: String
-    ) {
+    /// Makes a hard link in a store; `nil`, with `errno` set, if the file system cannot.
+    private func link(_ file: LocalFile, being status: FileStatus, into store: VersionStore)
+        throws(KeepingObstacle) -> LocalFile?
+    {
+        let slot = try slot(for: status, in: store)
+        return file.link(to: slot) ? slot : nil
+    }
+
+    private func copy(_ file: LocalFile, being status: FileStatus, into store: VersionStore)
+        throws(KeepingObstacle) -> LocalFile
+    {
+        guard copiedBytes + status.sizeBytes <= Self.copiedSizeBytesMax else {
+            throw .failure(
+                "hard links do not work there, and it copies at most "
+                    + "\(Self.copiedSizeBytesMax >> 20) MiB of a download")
+        }
+        let slot = try slot(for: status, in: store)
+        do { try file.copy(to: slot) } catch { throw .failure("\(error)") }
+        copiedBytes += status.sizeBytes
+        return slot
+    }
+
+    private func count(_ status: FileStatus, in store: VersionStore) {
+        added.stores.insert(store.path)
+        added.sizeBytes += max(status.sizeBytes, 4_096)
+    }
+
+    private func slot(for status: FileStatus, in store: VersionStore) throws(KeepingObstacle)
+        -> LocalFile
+    {
         let isLarge = status.sizeBytes >= VersionStore.largeSizeBytes
         let path = isLarge ? store.path : "\(store.path)/\(journal)"
         let parent: OutputFolder
@@ -99,11 +137,18 @@ final class KeptVersions {
             parent = known
         } else {
             try? Files.makeDirectory(path)
-            parent = try .destination(path)
+            do { parent = try .destination(path) } catch { throw .failure("\(error)") }
             openFolders[path] = parent
         }
         let number = String(UInt64.random(in: 0 ... .max), radix: 36)
-        let file = LocalFile(Array((isLarge ? "\(journal).\(number)" : number).utf8), in: parent)
-        return (file, isLarge ? file.path : path)
+        return LocalFile(Array((isLarge ? "\(journal).\(number)" : number).utf8), in: parent)
     }
+}
+
+/// Why a version cannot be kept for `undo`.
+package enum KeepingObstacle: Error, Hashable, Sendable {
+    /// The file is neither on the project's disk nor on that of the journals; making the folder
+    /// `offer` would cure that.
+    case otherDisk(offer: String?)
+    case failure(String)
 }

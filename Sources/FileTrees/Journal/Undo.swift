@@ -10,7 +10,7 @@ package struct Undo {
         case removed
         /// Only its old mode and time return, since the download had the same content.
         case retimed
-        /// It stays, since it has changed, or belongs to a database that has.
+        /// It stays, since it has changed or is open for writing, or belongs to such a database.
         case changed
         /// It stays, since its old version is no longer kept.
         case expired
@@ -41,13 +41,19 @@ package struct Undo {
         defer { withExtendedLifetime(lock) {} }
         let entries = file.entries.mapValues(\.withSameContent)
         let end = file.status?.modifiedNanoseconds ?? 0
+        var writers = LocalWriters()
+        let open = Set(
+            entries.values.filter {
+                $0.changesContent && LocalFile(real: $0.path).map { writers.hold($0) } == true
+            }.map { $0.path.mainFile ?? $0.path })
         plan = entries.values.sorted { $0.path < $1.path }.compactMap { entry in
-            Self.outcome(of: entry, among: entries, endedAt: end).map { (entry, $0) }
+            let isOpen = open.contains(entry.path.mainFile ?? entry.path)
+            return Self.outcome(of: entry, among: entries, endedAt: end).map {
+                (entry, isOpen && $0 != .retimed ? .changed : $0)
+            }
         }
         if !isDryRun, run() { folder.remove(file) }
-        outcomes = plan.filter { entry, _ in
-            [entry.before, entry.after].contains { $0 != nil && $0?.kind != .folder }
-        }.map { ("/\($0.path)", $1) }
+        outcomes = plan.filter(\.entry.isOfFile).map { ("/\($0.path)", $1) }
     }
 
     /// Decides about one path; `nil` if it is as it was already.
@@ -107,8 +113,33 @@ package struct Undo {
                 (plan[index].outcome, isWhole) = (.failed("\(error)"), false)
             }
         }
+        restoreOrder()
         origins.save()
         return (try? unsynced.sync()) != nil && isWhole
+    }
+
+    /// Makes the file that was the newest by ctime the newest again, also one that has stayed.
+    private func restoreOrder() {
+        let (order, restored) = (ChangeOrder(), plan.filter { $1 == .restored || $1 == .retimed })
+        for (_, entries) in Dictionary(grouping: restored.map(\.entry), by: \.path.parent) {
+            guard let folder = LocalFile(real: entries[0].path)?.folder else { continue }
+            func note(_ name: [UInt8], _ status: FileStatus?) {
+                guard let status, let kind = status.kind else { return }
+                let entry = TreeEntry(
+                    path: TreePath(unchecked: name), kind: kind, mode: status.mode,
+                    modifiedNanoseconds: status.changedNanoseconds)
+                order.note(entry, named: name, in: folder)
+            }
+            let names = Set(entries.map(\.path.name))
+            let series = Set(names.compactMap(ChangeOrder.series))
+            for name in series.isEmpty ? [] : folder.file.openFolder(FileName("."))?.names ?? []
+            where !names.contains(name) && ChangeOrder.series(of: name).map(series.contains) == true
+            {
+                note(name, folder.file.status(of: FileName(name)))
+            }
+            for entry in entries { note(entry.path.name, entry.before) }
+        }
+        for touch in order.restore() { origins.recordReturn(of: touch.before, as: touch.after) }
     }
 
     /// Puts one path back; `false` if something else is in the way.

@@ -27,71 +27,77 @@ struct VersionStore {
 
     var device: UInt64? { Files.target(path).map { UInt64($0.st_dev) } }
 
-    /// About how much the store may hold.
-    var budgetBytes: UInt64 { min(Self.sizeBytesMax, freeBytes / 10) }
+    /// The names of all units.
+    var names: [String] { Files.names(in: path) }
 
     var units: [Unit] {
-        Files.names(in: path).compactMap { name in
+        names.compactMap { name in
             Files.status("\(path)/\(name)").map {
                 Unit(name: name, sizeBytes: $0.isDirectory ? size(of: name, $0) : Self.size(of: $0))
             }
         }
     }
 
-    /// Chooses what goes: all that has expired, and then the largest, but the latest download's last.
+    /// The largest versions that make up half of the store; tiny ones do not count.
+    var largerHalf: [Unit] {
+        let all = units.filter { $0.sizeBytes >= Self.largeSizeBytes }
+        var dueBytes = all.reduce(0) { $0 + $1.sizeBytes } / 2 + 1
+        return all.sorted { $0.sizeBytes > $1.sizeBytes }.prefix { unit in
+            defer { dueBytes = dueBytes.less(unit.sizeBytes) }
+            return dueBytes > 0
+        }
+    }
+
+    /// How much a store may hold, if its disk has this much room without it.
+    static func budgetBytes(of freeBytes: UInt64) -> UInt64 { min(sizeBytesMax, freeBytes / 10) }
+
+    /// Chooses what goes, the largest first; never a version of the latest download.
     ///
     /// `ages` has the time since each journal was written.
     static func surplus(of units: [Unit], ages: [String: Duration], freeBytes: UInt64) -> [Unit] {
-        func isExpired(_ unit: Unit) -> Bool {
+        func age(_ unit: Unit) -> Duration { ages[unit.journal] ?? .zero }
+        let youngest = units.map(age).min()
+        let budget = budgetBytes(of: units.reduce(freeBytes) { $0 + $1.sizeBytes })
+        let latestBytes = units.filter { age($0) == youngest }.reduce(0) { $0 + $1.sizeBytes }
+        // One large model must not push out months of small versions.
+        var roomBytes = max(budget.less(latestBytes), budget / 20)
+        return units.filter { age($0) != youngest }
+            .sorted { ($0.sizeBytes, age($0)) < ($1.sizeBytes, age($1)) }
+            .filter { unit in
+                defer { roomBytes = roomBytes.less(unit.sizeBytes) }
+                return unit.sizeBytes > roomBytes
+            }
+    }
+
+    /// Removes those of `names` that are too old or have no journal, and then an emptied store.
+    func expire(_ names: [String], ages: [String: Duration]) {
+        let expired = names.map { Unit(name: $0, sizeBytes: 0) }.filter { unit in
             ages[unit.journal].map { $0 > unit.lifetime } ?? true
         }
-        let live = units.filter { !isExpired($0) }
-        let youngest = live.compactMap { ages[$0.journal] }.min()
-        func rank(_ unit: Unit) -> (Int, UInt64, Duration) {
-            (ages[unit.journal] == youngest ? 0 : 1, unit.sizeBytes, ages[unit.journal] ?? .zero)
-        }
-        let roomBytes = units.reduce(freeBytes) { $0 + $1.sizeBytes } / 10
-        var (surplus, keptBytes) = (units.filter(isExpired), UInt64(0))
-        for unit in live.sorted(by: { rank($0) < rank($1) }) {
-            let bound = ages[unit.journal] == youngest ? roomBytes : min(roomBytes, sizeBytesMax)
-            if keptBytes + unit.sizeBytes <= bound {
-                keptBytes += unit.sizeBytes
-            } else {
-                surplus.append(unit)
-            }
-        }
-        return surplus
+        expired.forEach(remove)
+        guard !expired.isEmpty, rmdir(path) == 0,
+            case let above = Files.components(path).dropLast(),
+            Files.path(above).hasSuffix("/\(VersionStores.projectPath)"),
+            Files.names(in: Files.path(above)) == [".gitignore"]
+        else { return }
+        Files.remove(Files.path(above))
+        rmdir(Files.path(above.dropLast()))
     }
 
-    func prune(_ units: [Unit], ages: [String: Duration]) {
-        Self.surplus(of: units, ages: ages, freeBytes: freeBytes).forEach(remove)
-    }
-
-    /// Frees at least half of the store, the largest versions first; `false` if only tiny ones are left.
-    func makeRoom() -> Bool {
-        let all = units.filter { $0.sizeBytes >= Self.largeSizeBytes }.sorted {
-            $0.sizeBytes > $1.sizeBytes
-        }
-        var dueBytes = all.reduce(0) { $0 + $1.sizeBytes } / 2 + 1
-        for unit in all where dueBytes > 0 {
-            remove(unit)
-            dueBytes = dueBytes.less(unit.sizeBytes)
-        }
-        return all.contains { !Files.exists("\(path)/\($0.name)") }
-    }
+    func has(_ unit: Unit) -> Bool { Files.exists("\(path)/\(unit.name)") }
 
     func removeVersions(of journal: String) {
-        for name in Files.names(in: path) where name.prefix(while: { $0 != "." }) == journal {
+        for name in names where name.prefix(while: { $0 != "." }) == journal {
             Files.remove("\(path)/\(name)")
         }
     }
 
-    private var freeBytes: UInt64 {
+    var freeBytes: UInt64 {
         DiskSpace(of: path).flatMap { $0.totalSizeBytes > 0 ? $0.sizeBytes : nil }
             ?? 10 * Self.sizeBytesMax
     }
 
-    private func remove(_ unit: Unit) { Files.remove("\(path)/\(unit.name)") }
+    func remove(_ unit: Unit) { Files.remove("\(path)/\(unit.name)") }
 
     /// The size of a folder of small versions, which a file in it remembers.
     private func size(of name: String, _ status: stat) -> UInt64 {

@@ -42,15 +42,20 @@ final class EntryPlacer {
             try records.comparison?.clearFolder(at: entry.path, for: folder)
         }
         let facts = EntryFacts(of: incoming, beside: beside, finder)
-        switch (try MergeRule.action(for: facts, mutation: policy.mutation), facts.status) {
+        let action = try MergeRule.action(for: facts, mutation: policy.mutation)
+        switch (action, facts.status) {
         case (.stay, _): break
         case (.confirm, _): result.identicalCount += 1
         case (.backUpResult, _): try backUp(incoming)
         case (.saveBeside(let reason), _): try placeBeside(incoming, reason)
         case (_, nil): try placeAsNew(incoming)
-        case (.adopt, let local?): try adopt(local, for: incoming)
-        case (let action, let local?):
-            try overwrite(local, facts, with: incoming, backsUp: action != .write)
+        case (_, let local?):
+            if lineage.group != nil, facts.local.origin == .download, facts.work == .written {
+                try removeCopies(beside: incoming, ofSweepOf: local)
+            }
+            try action == .adopt
+                ? adopt(local, for: incoming)
+                : overwrite(local, facts, with: incoming, because: action.backupCause)
         }
         if !isPostponed { round?.noteMerged(entry.path, incoming.content) }
     }
@@ -61,11 +66,9 @@ final class EntryPlacer {
     {
         let claim = finder.history.claim(on: finder.standing(of: local))
         guard claim.writes, finder.mayChangeKind(file, being: local) else { return false }
-        let place =
-            backsUp || claim == .replaceWithBackup ? destination.backup(of: entry.path) : nil
-        let (isRemoved, folder) = try journal.remove(file, being: local, to: place)
-        if let folder { observer.note(.replaced(file.path, keptIn: folder)) }
-        return isRemoved
+        let cause: BackupCause? =
+            finder.provenance.hasChangedGit ? .git : backsUp ? .history : claim.backupCause
+        return try remove(file, being: local, at: entry.path, because: cause)
     }
 
     func report(_ reason: MergeConflict.Reason, _ file: LocalFile, savedAs other: [UInt8]) {
@@ -81,14 +84,43 @@ final class EntryPlacer {
 
     /// Puts the task's version into `.magpie/replaced`.
     private func backUp(_ incoming: IncomingEntry) throws(FileTreeError) {
-        let new = incoming.new
         try complete(incoming)
-        let own = LocalFile(
-            new.name.text.dropLast().map { UInt8(truncatingIfNeeded: $0) }, in: new.folder)
         let (backup, folder) = try journal.backups.keep(
-            own, at: destination.backup(of: new.entry.path))
+            incoming.temporary, at: destination.backup(of: incoming.new.entry.path))
         records.unsynced?.add(backup.name, in: backup.folder.file)
         observer.note(.outdated(incoming.target.path, keptIn: folder))
+    }
+
+    /// Removes the other members' versions that came with a local file, which a new sweep replaces.
+    private func removeCopies(beside incoming: IncomingEntry, ofSweepOf local: FileStatus)
+        throws(FileTreeError)
+    {
+        for copy in records.memberCopies.copies(of: incoming.target) {
+            guard let status = copy.status, records.origins.areFromOneTask(status, local),
+                case let claim = finder.history.claim(on: finder.history.standing(of: status)),
+                claim.writes, !finder.isOpenForWriting(copy),
+                try remove(
+                    copy, being: status, at: incoming.new.entry.path, because: claim.backupCause)
+            else { continue }
+            if claim == .replace { observer.note(.swept(copy.path)) }
+        }
+    }
+
+    /// Removes a local file at or beside an entry's path; `false` if it has changed meanwhile.
+    private func remove(
+        _ file: LocalFile, being local: FileStatus, at path: TreePath, because cause: BackupCause?
+    ) throws(FileTreeError) -> Bool {
+        let (isRemoved, backup) = try journal.remove(
+            file, being: local, to: backupPlace(of: file, at: path), because: cause)
+        if let backup { observer.note(.replaced(file.path, backup)) }
+        return isRemoved
+    }
+
+    /// Where a local file at or beside an entry's path is backed up.
+    private func backupPlace(of file: LocalFile, at path: TreePath) -> ReplacedFiles.Place {
+        var place = destination.backup(of: path)
+        place.names = place.names.dropLast() + [file.name[...]]
+        return place
     }
 
     private func complete(_ incoming: IncomingEntry, needsContent: Bool = true)
@@ -122,7 +154,7 @@ final class EntryPlacer {
                     == 0,
             let status = file.status
         else {
-            if !new.isUnwritten, try replace(target, being: local, by: incoming, backsUp: false) {
+            if !new.isUnwritten, try replace(target, being: local, by: incoming) == nil {
                 updateCache(incoming)
             }
             return
@@ -141,13 +173,16 @@ final class EntryPlacer {
 
     /// Replaces a local file that differs, and moves its stale companions away.
     private func overwrite(
-        _ local: FileStatus, _ facts: EntryFacts, with incoming: IncomingEntry, backsUp: Bool
+        _ local: FileStatus, _ facts: EntryFacts, with incoming: IncomingEntry,
+        because cause: BackupCause?
     ) throws(FileTreeError) {
         let (new, stale, isUnsent) = (incoming.new, facts.staleCompanions, facts.isUnsent)
         try complete(incoming)
-        guard
-            try replace(incoming.target, being: local, by: incoming, backsUp: backsUp, along: stale)
-        else { return try renameBeside(incoming, .changedLocally) }
+        if let obstacle = try replace(
+            incoming.target, being: local, by: incoming, because: cause, along: stale)
+        {
+            return try renameBeside(incoming, obstacle)
+        }
         if isUnsent, !facts.local.hasChanged, facts.local.origin != .ancestor {
             records.comparison?.noteUnsent(
                 new.entry.path, new.folder.file.openFile(FileName(incoming.name)))
@@ -159,38 +194,38 @@ final class EntryPlacer {
         if let cache, let status = incoming.target.status { cache.replace(with: status) }
     }
 
-    /// Renames the download over a local entry; `false` if that entry has changed meanwhile.
+    /// Renames the download over a local entry; returns the reason if that entry must stay after all.
     private func replace(
-        _ file: LocalFile, being known: FileStatus, by incoming: IncomingEntry, backsUp: Bool,
-        along companions: [CompanionSet.Companion] = []
-    ) throws(FileTreeError) -> Bool {
+        _ file: LocalFile, being known: FileStatus, by incoming: IncomingEntry,
+        because cause: BackupCause? = nil, along companions: [CompanionSet.Companion] = []
+    ) throws(FileTreeError) -> MergeConflict.Reason? {
         // Check the local file before each step: the user may edit it during a slow backup or close.
-        guard let local = file.status, policy.force || local == known else { return false }
-        func place(of name: [UInt8]) -> ReplacedFiles.Place {
-            var place = destination.backup(of: incoming.new.entry.path)
-            if name != file.name { place.names = place.names.dropLast() + [name[...]] }
-            return place
+        guard let local = file.status, policy.force || local == known else {
+            return .changedLocally
         }
-        let (change, folder) = try journal.keep(
-            file, being: local,
-            at: backsUp || local != known ? place(of: file.name) : nil,
-            isRound: round != nil)
-        guard policy.force || file.isStill(local) else { return false }
+        let path = incoming.new.entry.path
+        guard
+            let (change, backup) = try journal.keep(
+                file, being: local, at: backupPlace(of: file, at: path),
+                because: cause ?? (local == known ? nil : .history), isRound: round != nil)
+        else { return .unkept }
+        guard policy.force || file.isStill(local) else { return .changedLocally }
         for companion in companions {
             let other = LocalFile(companion.name, in: file.folder)
+            let place = backupPlace(of: other, at: path)
             guard
-                try journal.remove(other, being: companion.status, to: place(of: other.name))
+                try journal.remove(other, being: companion.status, to: place, because: .history)
                     .isRemoved
-            else { return false }
+            else { return .changedLocally }
         }
-        if let folder {
+        if let backup {
             let others = companions.map { file.folder.localPath(of: $0.name) }
             observer.note(
                 others.isEmpty
-                    ? .replaced(file.path, keptIn: folder)
-                    : .companions(others, of: file.path, keptIn: folder))
+                    ? .replaced(file.path, backup)
+                    : .companions(others, of: file.path, keptIn: backup.folder))
         }
-        return try rename(incoming, to: file, replacing: change)
+        return try rename(incoming, to: file, replacing: change) ? nil : .changedLocally
     }
 
     /// Saves the entry as a conflict copy, replacing the copy from an earlier merge of this attempt.
@@ -214,7 +249,7 @@ final class EntryPlacer {
         }
         try complete(incoming)
         if let earlier,
-            try replace(earlier.file, being: earlier.status, by: incoming, backsUp: false)
+            try replace(earlier.file, being: earlier.status, by: incoming) == nil
         {
             return report(reason, incoming.target, savedAs: earlier.file.name)
         }

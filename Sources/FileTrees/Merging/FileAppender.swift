@@ -111,7 +111,7 @@ package struct FileAppender {
         {
             let folder = try options.records.journal.backUp(
                 file, at: destination.backup(of: entry.path), copies: true, for: &change)
-            options.observer.note(.replaced(file.path, keptIn: folder))
+            options.observer.note(.replaced(file.path, Backup(folder: folder)))
         } else if change.version == .inPlace, change.checksum == nil {
             change.checksum = try file.checksum(sizeBytes: local.sizeBytes)
         }

@@ -18,6 +18,8 @@ package final class FolderComparison {
         /// Local files that remain from older downloads, inside folders that were not uploaded and
         /// that the task created again.
         package var leftovers: [TreePath] = []
+        /// Local files from the task that this one resumes with `--checkpoint .`, which its results lack.
+        package var unresumed: [TreePath] = []
     }
 
     /// The most entries examined in the search for files left by older downloads.
@@ -86,6 +88,7 @@ package final class FolderComparison {
     package func finish() throws(FileTreeError) -> Findings {
         var last: TreePath?
         var gone: [TreePath] = []
+        findDeletedCheckpoints()
         for path in deleted.union(revived).sorted() where last?.contains(path) != true {
             last = path
             guard !liesInUncopiedRepository(path) else { continue }
@@ -169,8 +172,8 @@ package final class FolderComparison {
                 !writers.hold(LocalFile(path.name, in: parent)),
                 let place = try journal.remove(
                     LocalFile(path.name, in: parent), being: status,
-                    to: .init(folder: folder, names: path.names)
-                ).folder
+                    to: .init(folder: folder, names: path.names), because: .history
+                ).backup?.folder
             else { return [path] }
             (findings.place, movedFiles[status.inode]) = (place, status)
             findings.moved.append(path)
@@ -231,6 +234,35 @@ package final class FolderComparison {
     }
 
     // MARK: Leftovers
+
+    /// Counts what a retry's checkpoint folders no longer have as deleted; no mark names that.
+    private func findDeletedCheckpoints() {
+        for top in lineage.resumed?.folders ?? []
+        where top.isRoot ? !written.isEmpty : written.contains(top.stableHash) {
+            guard let parent = OutputFolder.parent(of: top, in: folder),
+                let opened = top.isRoot ? parent.file : parent.file.openFolder(FileName(top.name))
+            else { continue }
+            let paths = Self.content(of: opened, at: top).flatMap { unresumed(at: $0, in: opened) }
+            // A checkpoint of the whole folder lacks ignored files, which the retry has never seen.
+            if top.isRoot { findings.unresumed += paths.sorted() } else { deleted.formUnion(paths) }
+        }
+    }
+
+    /// The topmost paths that came from the task that this one resumes, and that its results lack.
+    private func unresumed(at path: TreePath, in parent: Descriptor) -> [TreePath] {
+        searchedCount += 1
+        guard searchedCount <= Self.searchedCountMax, let tasks = lineage.resumed?.tasks,
+            let status = parent.status(of: FileName(path.name))
+        else { return [] }
+        let isLacking = !written.contains(path.stableHash)
+        guard status.kind == .folder, let inner = parent.openFolder(FileName(path.name)) else {
+            return isLacking && isCovered(path, isFolder: false) && !origins.wasSent(status)
+                && origins.wasDownloaded(status, from: tasks) ? [path] : []
+        }
+        let content = Self.content(of: inner, at: path)
+        let paths = content.flatMap { unresumed(at: $0, in: inner) }
+        return isLacking && !paths.isEmpty && paths == content ? [path] : paths
+    }
 
     private func findLeftovers(at path: TreePath, in parent: Descriptor) {
         searchedCount += 1

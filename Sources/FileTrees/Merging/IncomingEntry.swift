@@ -44,6 +44,11 @@ struct IncomingEntry {
     /// The local file that has, or will get, the entry's name.
     var target: LocalFile { LocalFile(name, in: new.folder) }
 
+    /// The entry under its temporary name.
+    var temporary: LocalFile {
+        LocalFile(new.name.text.dropLast().map { UInt8(truncatingIfNeeded: $0) }, in: new.folder)
+    }
+
     var content: Content? {
         hasher.map {
             .init(digest: $0.digest(), sizeBytes: new.sizeBytes, mode: new.entry.mode)

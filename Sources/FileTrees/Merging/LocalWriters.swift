@@ -4,11 +4,13 @@ import Glibc
 /// Finds the files that a program on this machine has open for writing, such as its log.
 struct LocalWriters {
     /// How many more times a merge pauses for a program that is about to close a file.
-    private var pauseCount = 50
+    private var pauseCount: Int
     /// For each real path, the links in `/proc` of the descriptors that write to it.
     private lazy var descriptors = Self.findDescriptors()
     private static let pauseMicroseconds: UInt32 = 10_000
     private static let sqliteMark = Array("SQLite format 3\0".utf8)
+
+    init(pauseCount: Int = 50) { self.pauseCount = pauseCount }
 
     /// Whether a file stays open for writing.
     mutating func hold(_ file: LocalFile) -> Bool {

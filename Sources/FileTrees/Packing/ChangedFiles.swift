@@ -9,6 +9,11 @@ package struct ChangedFiles {
     package private(set) var touched: Set<TreePath> = []
     /// Changed files that kept their size, so their content must be compared with the input's.
     private var undecided: Set<TreePath> = []
+    /// The content of Git's state among those, which may be missing from the outputs.
+    private var gitIdentities: [TreePath: BlobDigest] = [:]
+
+    /// The most that is read of such a file.
+    private static let gitStateSizeBytesMax = 4_096
 
     /// Finds the changed outputs below `top`; a file is read only if its size equals the input's.
     package init(in top: String, options: PackOptions, among isOutput: (TreePath) -> Bool) throws {
@@ -20,7 +25,15 @@ package struct ChangedFiles {
             func isAlike(_ old: FileStatus?) -> Bool {
                 old?.kind == item.status.kind && old?.sizeBytes == item.status.sizeBytes
             }
-            if isAlike(baseline?.stamp(of: item.path)?.status) { undecided.insert(item.path) }
+            if isAlike(baseline?.stamp(of: item.path)?.status) {
+                undecided.insert(item.path)
+                if item.path.isGitState, item.status.kind == .file,
+                    let bytes = item.folder.openFile(item.name)?.read(
+                        count: Self.gitStateSizeBytesMax)
+                {
+                    gitIdentities[item.path] = ItemReader.identity(ofSmall: .file, bytes)
+                }
+            }
             if case .overlaid(let inputs, _) = options.selection,
                 let old = OutputFolder.parent(of: item.path, in: inputs)?.file,
                 isAlike(old.status(of: item.name)), item.hasSameContent(asNamesakeIn: old)
@@ -42,7 +55,7 @@ package struct ChangedFiles {
         let made = try identities(in: outputs, from: sourceOf(outputs))
         for tree in inputs where !undecided.isEmpty {
             for (path, identity) in try identities(in: tree, from: sourceOf(tree)) {
-                if made[path] == identity { touched.insert(path) }
+                if made[path] ?? gitIdentities[path] == identity { touched.insert(path) }
                 undecided.remove(path)
             }
         }

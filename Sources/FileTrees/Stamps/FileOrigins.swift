@@ -73,6 +73,19 @@ package final class FileOrigins {
         return files
     }
 
+    /// Whether a folder has a sent file at its path in the task, as the sent folder has after a move.
+    package func hasSentFile(in path: String) -> Bool {
+        let folder = Descriptor.workingDirectory.openFolder(FileName(path), follows: true)
+        var isFound = false
+        forEachSent {
+            isFound =
+                isFound
+                || $0.status.kind == .file
+                    && folder?.status(of: FileName($0.path.bytes)) == $0.status
+        }
+        return isFound
+    }
+
     /// Whether there is a record of what was sent.
     package var knowsUpload: Bool {
         upload.flatMap { Descriptor.workingDirectory.status(of: FileName($0.path)) } != nil
@@ -148,6 +161,11 @@ package final class FileOrigins {
     func wasDownloaded(_ status: FileStatus, from tasks: [String]) -> Bool {
         guard !tasks.isEmpty, let author = ledger.author(of: status) else { return false }
         return tasks.map(Self.hash).contains { $0 == author || $0 == task(of: status) }
+    }
+
+    /// Whether two files were downloaded from one task, or from its chunks or ranks.
+    func areFromOneTask(_ status: FileStatus, _ other: FileStatus) -> Bool {
+        task(of: status).map { $0 == task(of: other) } ?? false
     }
 
     /// The number of the attempt from which a file was downloaded.
@@ -232,7 +250,7 @@ package final class FileOrigins {
     }
 
     /// Whether a file is a log: logs grow while a task runs, and nothing is built from them.
-    private static func isLog(_ path: TreePath) -> Bool {
+    static func isLog(_ path: TreePath) -> Bool {
         [".log", ".out", ".err"].contains { path.bytes.suffix(4).elementsEqual($0.utf8) }
     }
 

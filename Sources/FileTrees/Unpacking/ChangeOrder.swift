@@ -53,8 +53,14 @@ final class ChangeOrder {
         }
         var key = Key(folder: folder.localPath)
         if coversFolders { add(to: &groups[key, default: Group(newest: own)]) }
-        key.series = name.filter { isdigit(Int32($0)) == 0 }
-        if key.series?.count != name.count { add(to: &groups[key, default: Group(newest: own)]) }
+        key.series = Self.series(of: name)
+        if key.series != nil { add(to: &groups[key, default: Group(newest: own)]) }
+    }
+
+    /// A name without its digits; `nil` if it has none.
+    static func series(of name: [UInt8]) -> [UInt8]? {
+        let letters = name.filter { isdigit(Int32($0)) == 0 }
+        return letters.count == name.count ? nil : letters
     }
 
     /// Touches the entries that need it, once all are complete.

@@ -8,6 +8,7 @@ final class LayerWriter {
     private let folders: FolderStack
     private let owner: FileOwner?
     private let suffix: String?
+    private let separate: Set<TreePath>
     private let order: ChangeOrder
     private let clashed: (TreePath) -> Void
     private var current: (new: NewEntry, isNameTaken: Bool)?
@@ -25,16 +26,19 @@ final class LayerWriter {
     ///   - folder: The destination.
     ///   - owner: Who owns the entries.
     ///   - suffix: What is added to a name that is taken; without one, the entry is left out.
+    ///   - separate: The folders that get the suffix too, instead of being merged.
     ///   - order: Notes the entries of all trees.
     ///   - clashed: Called with the new path of a renamed entry, or the path of one left out.
     /// - Throws: `FileTreeError` if the folder cannot be opened.
     init(
-        folder: String, owner: FileOwner?, suffix: String?, order: ChangeOrder,
+        folder: String, owner: FileOwner?, suffix: String?, separate: Set<TreePath> = [],
+        order: ChangeOrder,
         clashed: @escaping (TreePath) -> Void
     ) throws(FileTreeError) {
         folders = FolderStack(try .destination(folder))
         self.owner = owner
         self.suffix = suffix
+        self.separate = separate
         self.order = order
         self.clashed = clashed
     }
@@ -71,7 +75,7 @@ final class LayerWriter {
 
     private func enter(_ entry: TreeEntry, in parent: OutputFolder) throws(FileTreeError) {
         let name = entry.path.name
-        if parent.file.status(of: FileName(name))?.kind == .folder {
+        if parent.file.status(of: FileName(name))?.kind == .folder, !separate.contains(entry.path) {
             return folders.push(try parent.open(entry, named: name))
         }
         for other in names(for: name) {

@@ -32,6 +32,7 @@ package final class LayeredUnpacker {
     ///   - defers: Whether a file or link of the part is left to `fill`.
     ///   - suffix: Added to an entry's name if a different entry already has that name. Without
     ///     a suffix, such an entry is left out.
+    ///   - separate: The folders that get the suffix too, instead of being merged.
     ///   - source: Supplies the tree's blobs.
     ///   - admit: Called with the part's size before anything is written; may throw to refuse it.
     /// - Returns: Whether the tree has anything there; if not, nothing was written.
@@ -41,7 +42,8 @@ package final class LayeredUnpacker {
         _ manifest: TreeManifest, below path: TreePath = .root,
         except exclusions: Set<TreePath> = [], omitting omitted: Set<TreePath> = [],
         deferring defers: (TreePath) -> Bool = { _ in false }, suffix: String?,
-        from source: some BlobSource, admit: (TreeProgress) throws -> Void = { _ in }
+        separating separate: Set<TreePath> = [], from source: some BlobSource,
+        admit: (TreeProgress) throws -> Void = { _ in }
     ) throws -> Bool {
         var meter = ProgressMeter(report: options.progress, isCanceled: options.isCanceled)
         try meter.add()
@@ -60,7 +62,7 @@ package final class LayeredUnpacker {
         for journal in path.journals where size.entryCount == 1 { part.add(journal) }
         var reader = TreeReader(manifest, source: source)
         let writer = try LayerWriter(
-            folder: folder, owner: options.owner, suffix: suffix, order: order
+            folder: folder, owner: options.owner, suffix: suffix, separate: separate, order: order
         ) {
             [self] clash in
             if suffix == nil { displaced.add(clash) } else { renamed.add(clash) }

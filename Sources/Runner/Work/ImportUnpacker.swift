@@ -30,6 +30,9 @@ struct ImportUnpacker {
     /// The paths written or deleted by the parent task whose results are being unpacked; `nil` if
     /// that task has no ancestors.
     private var changed: Set<TreePath>?
+    private var runFolders = RunFolders()
+    /// The run folders that members of the current parent have made so far.
+    private var usedRunFolders: Set<TreePath> = []
     private var latestMarks: (tree: BlobDigest, marks: OutputMarks)?
 
     /// The length of a short task ID, as in the client's tables.
@@ -111,6 +114,7 @@ struct ImportUnpacker {
         var omitted = Set(folders).union(superseded[imported.parent] ?? [])
         // A project's .git is never downloaded, so dependent tasks do not get it either.
         if imported.ancestors != nil, path.isRoot { omitted.insert(try TreePath(".git")) }
+        usedRunFolders = []
         for part in imported.parts {
             let suffix = ".task-" + (part.firstIndex.map { "\($0)" } ?? shortID)
             if try add(
@@ -215,6 +219,11 @@ struct ImportUnpacker {
         let marks = try marks(of: part)
         let companions = marks.deleted.filter { $0.mainFile.map(layers.has) == false }
         var (files, leftOut): (Set<TreePath>, Set<TreePath>) = ([], [])
+        let own =
+            part.firstIndex == nil
+            ? [] : try runFolders.find(in: manifest, from: reader, below: path, where: marks.isMade)
+        let separate = usedRunFolders.intersection(own)
+        usedRunFolders.formUnion(own)
         var changed = self.changed.take()
         let isFound = try layers.add(
             manifest, below: path, except: replaced, omitting: omitted,
@@ -223,7 +232,7 @@ struct ImportUnpacker {
                 if outdated.contains($0) { return leftOut.insert($0).inserted }
                 if remade.contains($0), marks.carried.contains($0) { return true }
                 return marks.unchanged.contains($0) && files.insert($0).inserted
-            }, suffix: suffix, from: source, admit: admit)
+            }, suffix: suffix, separating: separate, from: source, admit: admit)
         self.changed = changed
         self.leftOut.formUnion(leftOut)
         outdated.formUnion(companions.filter { $0.mainFile.map(layers.has) == true })

@@ -59,7 +59,7 @@ struct MarkFinder {
                 var options = PackOptions()
                 options.selection = changes
                 var changed = try ChangedFiles(in: top, options: folder.confined(options)) {
-                    same[$0] != nil
+                    same[$0] != nil || $0.isGitState
                 }
                 let parents = files.imports.reversed().flatMap(\.parts).map(\.tree)
                 try changed.compare(
@@ -67,11 +67,12 @@ struct MarkFinder {
                 ) {
                     try blobs.reader(of: $0)
                 }
-                for path in changed.paths { same[path] = nil }
-                marks.carried = changed.touched
-                if changed.touched.count <= OutputMarks.rewrittenMax {
-                    marks.rewritten = changed.touched
+                marks.git = changed.paths.filter { $0.isGitState && !changed.touched.contains($0) }
+                marks.carried = changed.touched.filter { same[$0] != nil }
+                if marks.carried.count <= OutputMarks.rewrittenMax {
+                    marks.rewritten = marks.carried
                 }
+                for path in changed.paths { same[path] = nil }
             }
             guard files.inputs != nil else { return marks }
             let countMax = Int(TreeLimits.entryCountMax)

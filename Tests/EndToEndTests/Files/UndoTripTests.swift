@@ -38,12 +38,4 @@ struct UndoTripTests {
             }
         }
     }
-
-    @Test(.needsRoot) func `old versions stay on their own disk, and make way for a download`()
-        async throws
-    {
-        try await TestCluster.run(of: 1) {
-            try await $0.play(["lives_on_a_small_disk"], of: ["Home", "Undo"])
-        }
-    }
 }

@@ -35,13 +35,16 @@ struct FolderChecker {
         let step: Int
     }
 
-    let home: String
+    private let disks: ModelDisks
     var authors: [String: Author] = [:]
     var step = 0
     /// The last step that deleted the cache.
     var cacheLoss = -1
     private(set) var now = Snapshot()
     private var before = Snapshot()
+    /// What the client has said in this step.
+    private var heard: [String] = []
+    private var (hasHeardOfLoss, hasHeardOfStore) = (false, false)
     /// The texts that must not be lost.
     private var precious: Set<String> = []
     /// The step at which each text first came to each path, and at which each path last changed.
@@ -53,14 +56,23 @@ struct FolderChecker {
     /// For a run and a path, the last step that fetched a descendant which had deleted the path.
     private var laterDeletions: [[String]: Int] = [:]
 
-    init(home: String) { self.home = home }
+    init(_ disks: ModelDisks) { self.disks = disks }
 
     private var journals: [JournalFile] {
-        JournalFolder(at: "\(home)/../state/magpie/journal").files()
+        JournalFolder(at: "\(disks.state)/magpie/journal").files()
+    }
+
+    /// The texts in the stores of the home and of the project, with or without a journal.
+    private var stored: (home: [String], project: [String]) {
+        (
+            Self.texts(in: "\(disks.state)/magpie/journal/versions"),
+            Self.texts(in: "\(disks.project)/.magpie/undo")
+        )
     }
 
     func localPath(of name: String) -> String {
-        name.isInHome ? home + name.dropFirst(TaskFiles.homeFolder.count) : "\(home)/p/\(name)"
+        name.isInHome
+            ? disks.home + name.dropFirst(TaskFiles.homeFolder.count) : "\(disks.project)/\(name)"
     }
 
     /// Notes that the user destroys a file, and with it the versions that it had grown from.
@@ -70,21 +82,74 @@ struct FolderChecker {
     }
 
     /// Looks at the folders, and checks that each version is there, in a backup or kept for `undo`.
-    mutating func look() throws {
-        (before, now, earlierSteps) = (now, snapshot(), changeSteps)
+    mutating func look(hearing lines: [String]) throws {
+        (before, now, earlierSteps, heard) = (now, snapshot(), changeSteps, lines)
         for name in changedPaths {
             changeSteps[name] = step
             guard let text = now.files[name]?.text else { continue }
             arrivals[[name, text]] = arrivals[[name, text]] ?? step
             if authors[text]?.isInterim != true { precious.insert(text) }
         }
+        let losses = heard.filter { $0.contains("can no longer bring back") }
+        hasHeardOfLoss = hasHeardOfLoss || !losses.isEmpty
+        try require(disks.layout == .smallDisk || losses.isEmpty, "a version went without need")
+        for text in lostTexts() {
+            let names = arrivals.keys.filter { $0[1].hasPrefix(text) }.compactMap {
+                Files.components($0[0]).last
+            }
+            let isTold = losses.contains { line in
+                (names + [" more,"]).contains(where: line.contains)
+            }
+            let wasJustReplaced = before.files.values.contains { $0.text.hasPrefix(text) }
+            try require(isTold && !wasJustReplaced, "the version \(text) is lost")
+            precious.remove(text)
+        }
+        try checkStores()
+    }
+
+    private func lostTexts() -> [String] {
         let kept = journals.flatMap(\.entries.values).compactMap {
             $0.oldFile.flatMap { Self.text(at: $0.path) }
         }
         let all = now.files.values.map(\.text) + now.backups + kept
-        for text in precious {
-            try require(all.contains { $0.hasPrefix(text) }, "the version \(text) is lost")
+        return precious.filter { text in !all.contains { $0.hasPrefix(text) } }
+    }
+
+    /// Checks that versions stay on their disk, and that the project's store is named exactly once.
+    private mutating func checkStores() throws {
+        let (inHome, inProject) = stored
+        for text in inHome where disks.areApart {
+            try require(
+                arrivals.keys.contains { $0[0].isInHome && $0[1] == text },
+                "\(text) was copied to the home")
         }
+        for _ in heard.filter({ $0.contains("keeps old versions in .magpie/undo") }) {
+            try require(!hasHeardOfStore, "the project's store was named again")
+            hasHeardOfStore = true
+        }
+        try require(inProject.isEmpty || hasHeardOfStore, "the project's store was not named")
+    }
+
+    /// Checks that `undo --list` has a row for each journal, and a size if anything is stored.
+    func checkListing(_ lines: [String]) throws {
+        try require(lines.count { $0.hasPrefix("run") } == journals.count, "the list is \(lines)")
+        try require(
+            (stored.home + stored.project).isEmpty
+                || lines.contains { $0.contains("undo --forget") },
+            "the list names no size")
+    }
+
+    /// Checks that `--forget` has touched no file or backup, and has kept only what a follower needs.
+    mutating func checkForgetting() throws {
+        let after = snapshot()
+        try require(
+            after.files == now.files && after.backups.sorted() == now.backups.sorted(),
+            "--forget has changed the user's files")
+        let open = journals.map(\.entries.values)
+        try require(open.allSatisfy { $0.contains { $0.round != nil } }, "a journal has stayed")
+        let needed = open.joined().compactMap { $0.oldFile.flatMap { Self.text(at: $0.path) } }
+        try require(Set(stored.home + stored.project).isSubset(of: needed), "a version has stayed")
+        precious.subtract(lostTexts())
     }
 
     /// Checks that a download has spared what is newer than its run, and backed up what it must.
@@ -101,6 +166,10 @@ struct FolderChecker {
                     "another attempt's \(name) has no backup")
                 continue
             }
+            if let cause = cause(ofBackup: name, in: run), hasStayed(old, at: name) {
+                try require(isBackedUp, "\(name) has no backup, despite the \(cause)")
+                try require(heard.contains { $0.contains(cause) }, "no line names the \(cause)")
+            }
             guard author.map({ run.ancestors.contains($0.run) }) != true, hasStayed(old, at: name)
             else { continue }
             let isNewer = earlierSteps[name] ?? 0 > run.submitted
@@ -112,6 +181,22 @@ struct FolderChecker {
                 try require(isBackedUp, "\(name) has no backup")
             }
         }
+    }
+
+    /// A word for why a replaced file needs a backup, though it would need none otherwise.
+    private func cause(ofBackup name: String, in run: ModelRun) -> String? {
+        guard let old = before.files[name]?.text, let new = now.files[name]?.text,
+            authors[new]?.run == run.id, !name.hasPrefix("runs/"),
+            run.view.isTerminal || !new.hasPrefix(old)
+        else { return nil }
+        if !name.isInHome, run.git == .inOutputs || run.git == .inMarks && run.view.isTerminal {
+            return "Git"
+        }
+        guard run.view.schedule != nil, let sent = run.inputs[name]?.text,
+            authors[old].map({ run.ancestors.contains($0.run) }) == true,
+            earlierSteps[name] ?? 0 > cacheLoss
+        else { return nil }
+        return [old, new].allSatisfy { $0.hasPrefix(sent) && $0 != sent } ? "schedule" : nil
     }
 
     /// Notes that a step's deletions now hold in the project.
@@ -154,7 +239,9 @@ struct FolderChecker {
             }
             try require(now.files[name]?.text == file.text, "\(name) was not replaced")
             try require(
-                now.backups.count { $0 == old.text } == before.backups.count { $0 == old.text },
+                cause(ofBackup: name, in: run) != nil
+                    || now.backups.count { $0 == old.text }
+                        == before.backups.count { $0 == old.text },
                 "\(name) has a needless backup")
         }
         guard !isApart else { return }
@@ -183,6 +270,10 @@ struct FolderChecker {
             if let change = changes?.paths[name] {
                 if before.files[name] == change.after { allowed = [] }
                 if allowed.allSatisfy({ $0 == nil }) { allowed.append(change.before) }
+                let isLost = heard.contains {
+                    $0.contains("\(Files.components(name).last ?? ""), whose old")
+                }
+                if isLost, hasHeardOfLoss { allowed.append(before.files[name]) }
             }
             try require(
                 allowed.contains(now.files[name]),
@@ -227,25 +318,40 @@ struct FolderChecker {
 
     private func snapshot() -> Snapshot {
         var found = Snapshot()
-        var walk = TreeWalk(Array(home.utf8))
-        while let (last, status) = walk.next() {
-            let path = String(decoding: walk.path(of: last), as: UTF8.self)
-            let names = Files.components(path)
-            let name =
-                names.first == "p" ? String(path.dropFirst(2)) : "\(TaskFiles.homeFolder)/\(path)"
-            guard status.isFile, let text = Self.text(at: "\(home)/\(path)") else {
-                if !names.contains(".magpie") { found.folders.insert(path) }
-                continue
-            }
-            if names.contains(".magpie") {
-                found.backups.append(text)
-            } else if !text.isEmpty {
-                found.files[name] = ModelFile(
-                    text: text, nanoseconds: status.modifiedNanoseconds,
-                    mode: status.st_mode & 0o777)
+        for top in [disks.home, disks.project] {
+            var walk = TreeWalk(Array(top.utf8))
+            while let (last, status) = walk.next() {
+                let path = String(decoding: walk.path(of: last), as: UTF8.self)
+                let names = Files.components(path)
+                guard top == disks.project || names.first != "p" else { continue }
+                let name = top == disks.project ? path : "\(TaskFiles.homeFolder)/\(path)"
+                guard status.isFile, let text = Self.text(at: "\(top)/\(path)") else {
+                    if !names.contains(".magpie") { found.folders.insert(name) }
+                    continue
+                }
+                if names.contains(".magpie") {
+                    if names.contains("replaced") { found.backups.append(text) }
+                } else if !text.isEmpty {
+                    found.files[name] = ModelFile(
+                        text: text, nanoseconds: status.modifiedNanoseconds,
+                        mode: status.st_mode & 0o777)
+                }
             }
         }
         return found
+    }
+
+    /// The model's texts in the files below a folder.
+    private static func texts(in folder: String) -> [String] {
+        var walk = TreeWalk(Array(folder.utf8))
+        var texts: [String] = []
+        while let (last, status) = walk.next() {
+            let path = String(decoding: walk.path(of: last), as: UTF8.self)
+            if status.isFile, let text = text(at: "\(folder)/\(path)"), text.hasPrefix("<") {
+                texts.append(text)
+            }
+        }
+        return texts
     }
 
     private static func text(at path: String) -> String? {

@@ -17,7 +17,9 @@ import Testing
     }()
 
     /// Plays the seeds in turn, and describes the first that breaks an invariant.
-    private func play(_ seeds: some Sequence<UInt64>, mutation: MergeRule? = nil) async throws
+    private func play(
+        _ seeds: some Sequence<UInt64>, mutation: MergeRule? = nil, onSmallDisk: Bool = false
+    ) async throws
         -> String?
     {
         let cluster = ModelCluster()
@@ -26,7 +28,10 @@ import Testing
             try cluster.answer(request)
         } _: { _, connection in
             for seed in seeds where failure == nil {
-                let day = try UserDay(seed: seed, mutation: mutation, cluster, connection)
+                let disks = try ModelDisks(
+                    onSmallDisk ? .smallDisk : seed % 2 == 0 ? .oneDisk : .otherDisk)
+                let day = try UserDay(
+                    seed: seed, on: disks, mutation: mutation, cluster, connection)
                 do {
                     try await day.play()
                 } catch let broken as FolderChecker.Violation {
@@ -40,6 +45,18 @@ import Testing
     @Test(arguments: Array(stride(from: seeds.lowerBound, through: seeds.upperBound, by: 50)))
     func `no sequence of runs, edits and downloads loses a file`(first: UInt64) async throws {
         if let failure = try await play(first...min(first + 49, Self.seeds.upperBound)) {
+            Issue.record("\(failure)")
+        }
+    }
+
+    /// A third as many days, since each mounts a disk.
+    @Test(
+        .needsRoot,
+        arguments: Array(stride(from: seeds.lowerBound, through: seeds.upperBound, by: 150)))
+    func `on a small disk, no version goes without a word`(first: UInt64) async throws {
+        if let failure = try await play(
+            first...min(first + 49, Self.seeds.upperBound), onSmallDisk: true)
+        {
             Issue.record("\(failure)")
         }
     }

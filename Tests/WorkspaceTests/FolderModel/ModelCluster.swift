@@ -16,6 +16,9 @@ struct ModelFile: Equatable {
 
 /// A task in the model, whose files have their paths in the tree.
 struct ModelRun {
+    /// Whether and how the results show that the task has changed Git's `HEAD`.
+    enum Git { case untouched, inOutputs, inMarks }
+
     var view: TaskView
     /// The number of the user's step that first submitted it.
     var submitted: Int
@@ -27,11 +30,16 @@ struct ModelRun {
     /// The runs that it continues: parents, retried tasks and earlier runs of its schedule.
     var ancestors: Set<String> = []
     var deleted: Set<String> = []
+    var git = Git.untouched
     /// The number of the step that submitted its oldest parent.
     var parentSubmitted = Int.max
     /// The uploaded texts that a parent's files have hidden from it.
     var hidden: Set<String> = []
 
+    /// What its trees have in `.git`.
+    var gitFiles: [String: ModelFile] {
+        git == .inOutputs ? [".git/HEAD": ModelFile(text: "old", nanoseconds: 1)] : [:]
+    }
     var id: String { view.id }
     var name: String { view.name ?? "" }
 }
@@ -61,9 +69,11 @@ final class ModelCluster: Sendable {
             var marks = OutputMarks()
             marks.unchanged = Set(try unchanged.keys.map(TreePath.init))
             marks.deleted = Set(try run.deleted.map(TreePath.init))
+            if run.git == .inMarks { marks.git = [try TreePath(".git/HEAD")] }
+            let others = unchanged.merging(run.gitFiles) { own, _ in own }
             return ResultPart(
                 writer: run.view.array == nil ? .task : .chunk(member, indices: "\(member)"),
-                files: try tree(of: files.merging(unchanged) { own, _ in own }),
+                files: try tree(of: files.merging(others) { own, _ in own }),
                 marks: marks.isEmpty ? nil : TreeView(try marks.write(into: blobs)),
                 attempt: run.view.attempt, hasExited: true)
         }
@@ -83,6 +93,9 @@ final class ModelCluster: Sendable {
         let id = String(request.path.dropFirst("/v1/tasks/".count).prefix(36))
         guard let task = tasks.withLock({ $0[id] }) else {
             return .whole(200, try FakeNode.text(AccessView(role: .user, name: "me")))
+        }
+        if request.path.hasSuffix("/snapshot") {
+            return .whole(200, try FakeNode.text(task.spec?.files?.inputs))
         }
         return .whole(200, try FakeNode.text(task))
     }

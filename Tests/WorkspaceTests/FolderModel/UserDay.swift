@@ -17,7 +17,7 @@ final class UserDay {
         ["log", "model", "d/table"] + ["one", "two"].map { "\(TaskFiles.homeFolder)/r/\($0)" }
     private static let stepCount = 14
 
-    private let top: String
+    private let disks: ModelDisks
     private let cluster: ModelCluster
     private let api: BlobAPI
     private let mutation: MergeRule?
@@ -29,25 +29,26 @@ final class UserDay {
     private var running: Set<String> = []
     private var schedule: ModelRun?
     private var writeCount: Int64 = 0
+    /// How many lines of the transcript the checker has seen.
+    private var heardCount = 0
 
-    init(seed: UInt64, mutation: MergeRule?, _ cluster: ModelCluster, _ connection: Connection)
+    init(
+        seed: UInt64, on disks: ModelDisks, mutation: MergeRule?, _ cluster: ModelCluster,
+        _ connection: Connection
+    )
         throws
     {
-        let temporary = FileManager.default.temporaryDirectory.path
-        top = Files.realPath(try #require(Files.makeUniqueDirectory("\(temporary)/day-")))
         (self.cluster, self.mutation, api) = (cluster, mutation, BlobAPI(connection))
-        (random, checker) = (SeededGenerator(seed: seed), FolderChecker(home: "\(top)/home"))
-        for folder in [project, homePath.real] { try Files.makeDirectory(folder) }
+        (self.disks, random, checker) = (disks, SeededGenerator(seed: seed), FolderChecker(disks))
+        try Files.makeDirectory(homePath.real)
         try Files.write([], to: "\(project)/magpie.toml")
     }
-
-    deinit { Files.remove(top) }
 
     /// What the user has done, and what the client has said.
     var story: String { transcript.lines.withLock { $0.joined(separator: "\n") } }
 
-    private var project: String { "\(checker.home)/p" }
-    private var homePath: HomePath { HomePath(name: "r", real: "\(checker.home)/r") }
+    private var project: String { disks.project }
+    private var homePath: HomePath { HomePath(name: "r", real: "\(disks.home)/r") }
 
     func play() async throws {
         try await command { for _ in 0..<3 { try edit() } }
@@ -61,14 +62,20 @@ final class UserDay {
         checker.step += 1
         var user = LocalUser(
             variables: [
-                "HOME": checker.home, "XDG_CACHE_HOME": "\(top)/cache",
-                "XDG_STATE_HOME": "\(top)/state",
+                "HOME": disks.home, "XDG_CACHE_HOME": disks.cache,
+                "XDG_STATE_HOME": disks.state,
             ],
             folder: project, mutation: mutation)
         user.say = { [transcript] line in transcript.lines.withLock { $0.append("    \(line)") } }
         try await LocalUser.$current.withValue(user, operation: body)
         let end = Int64(Date().timeIntervalSince1970 * 1e9) + 1_000_000
         while FileClock.now <= end { usleep(1_000) }
+    }
+
+    private func look() throws {
+        let lines = transcript.lines.withLock { $0 }
+        defer { heardCount = lines.count }
+        try checker.look(hearing: lines.dropFirst(heardCount).filter { $0.hasPrefix(" ") })
     }
 
     private func act() async throws {
@@ -84,8 +91,9 @@ final class UserDay {
         case 14...15: try undo(happens(3) ? run : nil)
         case 16 where happens(2):
             tell("delete the cache")
-            Files.remove("\(top)/cache")
+            Files.remove(disks.cache)
             checker.cacheLoss = checker.step
+        case 16: try forget()
         case 17:
             try add(try submit())
             try await fetchLatest()
@@ -98,7 +106,7 @@ final class UserDay {
     private func edit() throws {
         let name = Self.names[Int(random.next() % 5)]
         let path = checker.localPath(of: name)
-        var file = newFile(after: checker.now.files[name])
+        var file = newFile(after: checker.now.files[name], appends: happens(3))
         if happens(5) { file.mode = 0o444 }
         checker.giveUp(name)
         let deletes = happens(5)
@@ -110,16 +118,24 @@ final class UserDay {
             try Data(file.text.utf8).write(to: URL(filePath: path))
             chmod(path, file.mode)
         }
-        try checker.look()
+        try look()
     }
 
     private func undo(_ run: ModelRun?) throws {
         guard let journal = checker.lastDownload(of: run?.id) else { return }
         tell("undo \(run?.name ?? "")")
         try DownloadUndo(of: run?.name, isDryRun: false).lines.forEach(LocalUser.current.say)
-        try checker.look()
+        try look()
         try checker.checkUndo(of: journal)
         try checker.require(checker.lastDownload(of: run?.id) != journal, "undo has failed")
+    }
+
+    private func forget() throws {
+        tell("undo --forget")
+        let kept = try KeptDownloads(of: nil, takesAll: false)
+        try checker.checkListing(kept.listing)
+        kept.forget(isDryRun: false).forEach(LocalUser.current.say)
+        try checker.checkForgetting()
     }
 
     // MARK: Submissions
@@ -139,7 +155,7 @@ final class UserDay {
         records.record(records.cache(for: sources), for: view.id)
         HomeRecords(LocalUser.current.variables)?.record([homePath], for: view.id)
         (spec.localPaths, spec.localHome, spec.homePaths, spec.atHome) = (
-            [project], checker.home, ["r"], true
+            [project], disks.home, ["r"], true
         )
         spec.delete = true
         (view.spec, view.submitter) = (spec, "me")
@@ -159,8 +175,11 @@ final class UserDay {
             memberCount == 1
             ? nil : ArrayProgressView(members: memberCount, chunks: memberCount, counts: [:])
         run.outputs = (0..<memberCount).map { [run] _ in
-            write(over: run.inputs, as: .init(run: run.id, attempt: run.view.attempt))
+            write(
+                over: run.inputs, as: .init(run: run.id, attempt: run.view.attempt),
+                mostlyAppends: run.view.schedule != nil)
         }
+        run.git = !happens(5) ? .untouched : happens(2) ? .inOutputs : .inMarks
         run.deleted =
             memberCount == 1 && run.outputs[0]["log"] == nil && run.inputs["log"] != nil
                 && happens(4) ? ["log"] : []
@@ -171,7 +190,7 @@ final class UserDay {
         runs.append(run)
         running.insert(run.id)
         tell(
-            "submit \(run.name), which writes \(run.outputs.map { $0.mapValues(\.text) }), and deletes \(run.deleted)"
+            "submit \(run.name), which writes \(run.outputs.map { $0.mapValues(\.text) }), deletes \(run.deleted), and leaves Git \(run.git)"
         )
     }
 
@@ -259,10 +278,10 @@ final class UserDay {
             files = write(over: files, as: .init(run: run.id, attempt: attempt, isInterim: true))
             tell("follow attempt \(attempt) of \(run.name): \(files.mapValues(\.text))")
             (part.files, part.marks, part.attempt, live.view.attempt) = (
-                try cluster.tree(of: files), nil, attempt, attempt
+                try cluster.tree(of: files.merging(run.gitFiles) { $1 }), nil, attempt, attempt
             )
             try await download.mergeRound([part])
-            try checker.look()
+            try look()
             try checker.checkDownload(of: live, isForced: false)
             checker.step += 1
         }
@@ -286,7 +305,7 @@ final class UserDay {
         try await download.finishing { try await download.merge(try cluster.parts(of: run)) }
         try place.comparison?.finish()
         running.remove(run.id)
-        try checker.look()
+        try look()
         try checker.checkDownload(of: run, isForced: place.force)
         let later = runs.filter { $0.view.spec?.wholeParents.contains(run.id) == true }.map(\.id)
         try checker.checkResults(of: run, isApart: place.isApart, descendants: Set(later))
@@ -296,21 +315,24 @@ final class UserDay {
     // MARK: Chance
 
     /// What a program writes: new texts, and rows that it appends.
-    private func write(over files: [String: ModelFile], as author: FolderChecker.Author) -> [String:
+    private func write(
+        over files: [String: ModelFile], as author: FolderChecker.Author,
+        mostlyAppends: Bool = false
+    ) -> [String:
         ModelFile]
     {
         var written: [String: ModelFile] = [:]
         for name in Self.names where happens(2) {
-            let file = newFile(after: files[name])
+            let file = newFile(after: files[name], appends: happens(3) != mostlyAppends)
             (written[name], checker.authors[file.text]) = (file, author)
         }
         return written
     }
 
-    private func newFile(after old: ModelFile?) -> ModelFile {
+    private func newFile(after old: ModelFile?, appends: Bool) -> ModelFile {
         writeCount += 1
         return ModelFile(
-            text: (happens(3) ? old?.text ?? "" : "") + "<\(writeCount)>",
+            text: (appends ? old?.text ?? "" : "") + "<\(writeCount)>",
             nanoseconds: 1_700_000_000_000_000_000 + writeCount * 1_000_000_001)
     }
 

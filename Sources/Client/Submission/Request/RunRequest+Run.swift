@@ -45,6 +45,7 @@ extension RunRequest {
         Output.notice(reply.notice)
         Output.notice(StartTime.notice(for: spec, now: .now))
         guard let interrupts else { return Output.line(ShortID.shown(reply.task.id)) }
+        submission.noteRun(of: reply.task)
         guard !isArray else {
             return try await AttachedArray(reply.task, submission, interrupts, connection)
                 .run(isTagged: isTagged, keepsOrder: keepsOrder)

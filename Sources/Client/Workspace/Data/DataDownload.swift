@@ -50,7 +50,7 @@ package struct DataDownload {
         do {
             let lines = try await reader.read(part) { [path, force] manifest, source in
                 var (options, kept) = (MergeOptions(), [MergeConflict]())
-                var (keptCount, backups) = (0, String?.none)
+                var (keptCount, backups) = (0, BackupNotices())
                 (options.scope.subpath, options.policy.force) = (path, force)
                 options.scope.conflictSuffix = ".\(view.version)"
                 // Update what an earlier `get` wrote, but back it up: its version may have expired.
@@ -59,15 +59,18 @@ package struct DataDownload {
                     view.name, nil
                 )
                 options.records.journal = ChangeJournal(in: user.journals, header)
-                defer { options.records.journal.sync() }
                 options.observer.progress = { bar.update(doneBytes: $0.sizeBytes) }
                 options.observer.isCanceled = { reader.interruption.signal != nil }
                 options.observer.conflict = {
                     keptCount += 1
                     if kept.isEmpty { kept = [$0] }
                 }
-                options.observer.note = {
-                    if case .replaced(_, let folder) = $0 { backups = folder }
+                options.observer.note = { backups.add($0) }
+                options.records.journal.note = options.observer.note
+                defer {
+                    options.records.journal.sync()
+                    bar.finish()
+                    backups.take().forEach(Output.notice)
                 }
                 let others =
                     path.isRoot ? try Self.files(in: destination, notIn: manifest, source) : nil
@@ -78,11 +81,10 @@ package struct DataDownload {
                 }
                 return kept.map { Self.text(about: $0, count: keptCount) }
                     + [
-                        backups.map { "the files that were replaced are in \(Shell.quoted($0))" },
                         others.map {
                             "\(Shell.quoted(destination)) also has \($0), which this version of the "
                                 + "set lacks; for an exact copy, get it into a new folder"
-                        },
+                        }
                     ].compactMap { $0 }
             }
             bar.finish()

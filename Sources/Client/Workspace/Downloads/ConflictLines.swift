@@ -38,6 +38,7 @@ struct ConflictLines {
                 "goes with a journal or an index, and one of them is locked or has changed"
             case .openForWriting: "a program on this machine has open for writing"
             case .emptyPartial: "the interrupted attempt has left empty"
+            case .unkept: "could be neither kept for 'client undo' nor backed up"
             case .unsentJournal: "was not sent, so the task read its database without it"
             }
         lines.append(

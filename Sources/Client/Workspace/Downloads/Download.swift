@@ -12,35 +12,6 @@ import Synchronization
 /// If several ranks or chunks wrote a path, the first wins. Other versions are saved beside it with
 /// their rank or array index in the name, and reported. Calls must not overlap, except for `halt`.
 package final class Download: @unchecked Sendable {
-    /// The local folder, with its cache and sync state.
-    struct Destination {
-        /// The folder to copy into, or the new path of the copied file or folder.
-        var path: String
-        /// The folder's upload cache, which records the written files.
-        var cache: UploadCache?
-        /// Compares the local folder with the task's final files, if the folder was uploaded.
-        var comparison: LocalComparison?
-        /// The rules of `--follow` or live sync, if this is one of their rounds or their final download.
-        var rounds: (any Rounds)?
-        /// Whether each member of an array gets its own folder in `path`.
-        var isApart = false
-        /// Where files from the task's home folder go; if `nil`, they are copied as a subfolder.
-        var home: HomeTargets?
-        /// Whether local files are replaced even if they have changed.
-        var force = false
-        /// Whether results count as fetched only if no folder, such as a venv, was skipped.
-        var needsAll = false
-        /// Where replaced files are backed up, if `path` is a member's folder or a path in the home.
-        var backups: (folder: String, names: [String])?
-        /// Whether `path` is the place in the home from which the task was sent these files.
-        var isHomePath = false
-
-        /// Whether `path` is the new name of the copied item, rather than a folder to copy into.
-        var namesCopy: Bool {
-            !isApart && LocalPath(path).type != S_IFDIR && path.utf8.last != UInt8(ascii: "/")
-        }
-    }
-
     let reader: PartReader
     /// How many parts had selected files.
     package private(set) var copiedCount = 0
@@ -61,6 +32,9 @@ package final class Download: @unchecked Sendable {
         in: destination.path, grid: try? task.spec?.checkedGrid())
     private lazy var sharing = PartSharing(of: task, isApart: destination.isApart, local)
 
+    /// The inputs of a schedule's run.
+    private var sent: SentFiles?
+
     /// The maximum number of result parts in a batch; `batchEntryCount` is a soft limit on the
     /// batch's tree entries.
     private static let batchCountMax = 2_048
@@ -80,7 +54,7 @@ package final class Download: @unchecked Sendable {
         local =
             destination.rounds?.local ?? LocalMerge(of: task, path: request.path, into: destination)
         fetched = FetchedResults(of: task.id, api.connection)
-        destination.comparison?.begin(local)
+        destination.comparison?.begin(local, of: task)
     }
 
     /// Whether the files of any part are missing.
@@ -93,6 +67,7 @@ package final class Download: @unchecked Sendable {
     ///
     /// - Throws: `Unreachable`, an interruption, or any failure of a task that has only one part.
     package func merge(_ parts: [ResultPart]) async throws {
+        await findInputs()
         for part in parts { Output.notice(part.loss.flatMap { missing.add(part, $0) }) }
         var due = parts.filter {
             $0.files != nil || $0.marks != nil && destination.comparison != nil
@@ -123,6 +98,7 @@ package final class Download: @unchecked Sendable {
 
     /// Writes one `--follow` update; a part that fails does not hold up the others.
     func mergeRound(_ parts: [ResultPart]) async throws {
+        await findInputs()
         try await reader.blocking { [self] in
             try reader.fetchManifests(of: parts)
             let results = parts.map { part in
@@ -161,8 +137,19 @@ package final class Download: @unchecked Sendable {
         local.conclude()
     }
 
+    private func findInputs() async {
+        guard task.schedule != nil, sent == nil, task.spec?.files?.inputs != nil,
+            let inputs = try? await reader.api.connection.inputs(of: task.id)
+        else { return }
+        sent = SentFiles { [reader] in
+            let (manifest, source) = try reader.open(inputs)
+            return (try FileListing(manifest.tree.digest, from: source), source)
+        }
+    }
+
     private func report(isLast: Bool) {
-        local.conclude()
+        local.conclude(
+            reviews: isLast && (task.isTerminal || task.array != nil || destination.rounds == nil))
         let notice = local.writing.withLock { _ in
             destination.rounds?.takeNotice(of: task, isLast: isLast)
         }
@@ -335,8 +322,10 @@ package final class Download: @unchecked Sendable {
         options.heed(
             marks, patterns: request.patterns.nonEmpty ?? task.spec?.files?.download,
             destination.comparison)
-        options.scope.backups = destination.backups ?? backupsInHome(for: selection, destination)
-        if options.scope.backups != nil { options.policy.protectsAll = true }
+        destination.placeBackups(of: selection.subpath, in: &options)
+        options.provenance.hasChangedGit =
+            !destination.isHomePath && hasChangedGit(part, selection, marks)
+        options.provenance.sent = sent
         if destination.isHomePath { options.policy.wasSentInPlace = { _ in true } }
         options.provenance.isPartial = part.unstored.map { $0.error == nil } ?? false
         Output.notice(part.notice)
@@ -383,17 +372,17 @@ package final class Download: @unchecked Sendable {
         }
     }
 
-    /// The home's own place for backups, if a path of the task's home is copied to a folder there.
-    private func backupsInHome(for selection: FileSelection, _ destination: Destination) -> (
-        String, [String]
-    )? {
-        guard TreePath.taskHome.contains(selection.subpath) else { return nil }
-        let real = LocalPath(local.user.real(destination.path))
-        let folder = destination.namesCopy ? real.parent : real
-        guard let home = local.user.home, folder.path.lies(in: home) else {
-            return (folder.path, [])
-        }
-        return (home, LocalPath(folder.below(home)).names)
+    /// Whether a part's task has changed Git's `HEAD`, a branch or the stash, and its `.git` stays behind.
+    private func hasChangedGit(_ part: ResultPart, _ selection: FileSelection, _ marks: OutputMarks)
+        -> Bool
+    {
+        guard !selection.includesGit, !part.isInputs, !part.isCheckpoint else { return false }
+        // Rounds and older nodes do not mark it, but a tree that has only changes shows it.
+        let showsChanges =
+            part.hasExited && part.unstored == nil
+            || request.path.isEmpty && task.spec?.files?.download?.isEmpty != false
+        return !marks.git.isEmpty
+            || showsChanges && selection.gitState.contains(where: marks.isMade)
     }
 
     private func options(

@@ -43,6 +43,8 @@ package struct FileSelection {
     private(set) var hasRowsInJournal = false
     /// Whether entries were left out because they are in the top-level `.git`.
     private(set) var omitsGit = false
+    /// The tree's files that hold Git's `HEAD`, a branch or the stash, selected or not.
+    private(set) var gitState: Set<TreePath> = []
 
     /// Whether the selection has every file that a full download would copy.
     private(set) var isWhole = true
@@ -54,7 +56,7 @@ package struct FileSelection {
     private var globs: DownloadGlobs?
     /// The folders that match a glob or lead to a match.
     private var folders: Set<TreePath> = []
-    private let includesGit: Bool
+    let includesGit: Bool
     private let omission: PathOmission
     /// The local paths of the project's root; an absolute symlink that points into the project is
     /// resolved within the tree.
@@ -154,6 +156,7 @@ package struct FileSelection {
         // a database journal for one of them, such as `db-wal` for `db`.
         var files: [TreePath] = []
         try manifest.forEachEntry(from: source) { entry in
+            if entry.kind == .file, entry.path.isGitState { gitState.insert(entry.path) }
             files.removeAll { !entry.path.bytes.starts(with: $0.bytes) }
             if !files.isEmpty, entry.kind == .file, entry.path.database.map(files.contains) == true
             {

@@ -18,6 +18,8 @@ package final class LocalComparison: @unchecked Sendable {
     private var latestMarks: TreeView?
     /// The task, if only one of its paths is copied.
     private var partlyCopied: TaskView?
+    /// Whether the task was sent from another folder.
+    private var isElsewhere = false
 
     /// The maximum number of paths listed in one notice.
     private static let shownMax = 10
@@ -31,14 +33,22 @@ package final class LocalComparison: @unchecked Sendable {
         (self.isWhole, self.deletes) = (isWhole, deletes)
     }
 
-    /// A comparison for `client cp`; `nil` unless the task has ended and was sent from `folder`.
+    /// A comparison for `client cp`; `nil` unless the task has ended, and `folder` is the one that was sent
+    /// or another project. That one keeps what the task has deleted.
     convenience init?(copying task: TaskView, to folder: String) {
-        guard task.isTerminal, task.member == nil, let spec = task.spec,
-            let real = LocalPath(folder).resolved, spec.localPaths?.contains(real) == true
+        guard task.isTerminal, task.member == nil, let spec = task.spec, let sent = spec.localPaths,
+            let real = LocalPath(folder).resolved
         else { return nil }
+        let isSent =
+            sent.contains(real)
+            || !sent.contains(where: Files.exists)
+                && UploadCacheFolder()?.origins(for: task.schedule ?? task.id).hasSentFile(in: real)
+                    == true
+        guard isSent || Files.exists("\(real)/\(ProjectFile.name)") else { return nil }
         self.init(
-            in: folder, patterns: spec.files?.download ?? [], isWhole: !spec.hasSteps,
-            deletes: spec.delete == true, wasSentInPlace: { _ in false })
+            in: folder, patterns: spec.files?.download ?? [], isWhole: isSent && !spec.hasSteps,
+            deletes: isSent && spec.delete == true, wasSentInPlace: { _ in false })
+        isElsewhere = !isSent
     }
 
     /// A comparison for `client cp TASK:PATH`; `nil` unless that puts the path where it was sent from.
@@ -61,12 +71,15 @@ package final class LocalComparison: @unchecked Sendable {
     var isMirror: Bool { isWhole && patterns.isEmpty }
 
     /// Begins to compare the files of one download.
-    func begin(_ local: LocalMerge) {
+    func begin(_ local: LocalMerge, of task: TaskView) {
         (self.local, latestMarks) = (local, nil)
+        var lineage = local.lineage
+        // The retry of an array resumes only some members.
+        if task.array != nil || task.member != nil { lineage.resumed = nil }
         comparison = FolderComparison(
             of: folder, local.origins, local.journal,
             downloads: patterns.isEmpty ? nil : try? DownloadGlobs(patterns),
-            isWhole: isWhole, deletes: deletes, lineage: local.lineage)
+            isWhole: isWhole, deletes: deletes, lineage: lineage)
     }
 
     /// Records which files a rank or chunk deleted, unless `marks` comes from the same tree as in
@@ -96,8 +109,11 @@ package final class LocalComparison: @unchecked Sendable {
             : "this machine does not remember what was sent"
         let cure =
             partlyCopied.flatMap { $0.spec?.delete == true ? "run: client cp \($0.id):" : nil }
-            ?? (local?.lineage.schedule == nil
-                ? "run it with --delete" : "remove them yourself, since a schedule has no --delete")
+            ?? (isElsewhere
+                ? "remove them yourself, since it was sent from another folder"
+                : local?.lineage.schedule == nil
+                    ? "run it with --delete"
+                    : "remove them yourself, since a schedule has no --delete")
         let actor = comparison?.hasLaterDeletions == true ? "the task or a later step" : "the task"
         return [
             Self.names(findings.moved).map {
@@ -115,6 +131,9 @@ package final class LocalComparison: @unchecked Sendable {
             Self.names(findings.leftovers.filter(Self.isNews)).map {
                 "\($0) came from an earlier run, and not from this one, which was not sent that "
                     + "folder; remove what is out of date"
+            },
+            Self.names(findings.unresumed.filter(Self.isNews)).map {
+                "\($0) came from the task that this one retries, and not from this one; remove what is out of date"
             },
         ].compactMap { $0 }
     }

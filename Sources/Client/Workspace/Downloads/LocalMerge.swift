@@ -6,24 +6,6 @@ import Synchronization
 
 /// The state that one download's merges share: local file origins, the journal, and pending notices.
 final class LocalMerge {
-    /// A count of items and the first few of them, for a one-line summary.
-    private struct Examples {
-        private(set) var first: [String] = []
-        private(set) var count = 0
-        /// The folders that hold the items' backups.
-        private(set) var folders: [String] = []
-
-        static let countMax = 3
-
-        mutating func add(_ text: String, in folder: String? = nil) {
-            if let folder, !folders.contains(folder) { folders.append(folder) }
-            if first.count < Self.countMax { first.append(text) }
-            count += 1
-        }
-
-        var text: String { first.listed(of: count) }
-    }
-
     var conflicts = ConflictLines()
     var home = HomeNotices()
     /// The files for which a retry's version was chosen over the failed chunk's version.
@@ -48,27 +30,26 @@ final class LocalMerge {
     /// Whether this machine cannot tell when the task's files were sent, as for a retry from elsewhere.
     private let isUploadUnknown: Bool
     private let links = NamedLinks()
+    private let memberCopies = MemberCopies()
     /// The first local edit since the upload, if a build tool may use that file.
     private var edit: FileOrigins.Edit?
     private let runsBuild: Bool
     private let isMirror: Bool
     private var nextEditSearch = ContinuousClock.now
 
-    private var replaced = Examples()
-    private var unkept = (paths: Examples(), cause: "")
-    private var withdrawn = Examples()
-    private var outdated = Examples()
-    private var companions = Examples()
-    private var dangling = Examples()
-    private var unlinkable = Examples()
-    private var respelled = Examples()
+    private var backups = BackupNotices()
+    private var review: ReplacementReview
+    private var outdated = NamedFiles()
+    private var dangling = NamedFiles()
+    private var unlinkable = NamedFiles()
+    private var respelled = NamedFiles()
     private var untouched: [TreePath: String] = [:]
     private var isBackdated = false
     private var partial: String?
     /// The suggested command for copying a `.git` folder that the download skipped.
     private var gitCommand: String?
     private var separated: Set<String> = []
-    private var untoldSeparated = Examples()
+    private var untoldSeparated = NamedFiles()
     private var isSweepSeparated = false
     private var hasLeftOut = false
     /// Advice for the first symlink that was not followed; shown only once.
@@ -100,6 +81,13 @@ final class LocalMerge {
         let line = Shell.line(task.command).unicodeScalars
         let start = line.prefix(Self.programLengthMax).prefix { $0 >= " " }
         header.program = String(start) + (start.count < line.count ? " …" : "")
+        // The workers of a Python executor are one command, though each copy is a process.
+        let executor = (task.labels ?? []).map { $0.prefix { $0 != "=" } }.first {
+            $0.hasPrefix("executor-") && $0.dropFirst(9).count(where: \.isHexDigit) == 12
+        }
+        header.command =
+            executor.map(String.init) ?? user.variables["MAGPIE_EXECUTOR"] ?? header.command
+        review = ReplacementReview(of: task, in: header.root, origins)
         journal = ChangeJournal(in: user.journals, header, resumes: resumes)
         journal.note = { [weak self] in self?.add($0, canRepeat: false) }
         origins.noteRun(lineage)
@@ -124,10 +112,17 @@ final class LocalMerge {
     }
 
     /// Flushes the journal, and prints what has happened since the last call.
-    func conclude() {
+    ///
+    /// With `reviews`, no more files are to come.
+    func conclude(reviews: Bool = false) {
         writing.withLock { _ in
             journal.sync()
             takeReport().forEach(user.say)
+            guard reviews else { return }
+            for line in review.lines(about: journal.replacedFiles, isGitTold: backups.hasGitBackups)
+            {
+                user.say("client: \(line)")
+            }
         }
     }
 
@@ -135,7 +130,7 @@ final class LocalMerge {
     func options(for part: ResultPart) -> MergeOptions {
         var options = MergeOptions()
         (options.records.origins, options.records.journal) = (origins, journal)
-        options.records.unsynced = unsynced
+        (options.records.unsynced, options.records.memberCopies) = (unsynced, memberCopies)
         (options.policy.mutation, options.policy.protectsAll) = (user.mutation, isUploadUnknown)
         var author = part.isInputs ? Lineage(author: "\(task) inputs") : lineage
         author.submittedNanoseconds = lineage.submittedNanoseconds
@@ -188,10 +183,6 @@ final class LocalMerge {
     /// Notes that a full copy skipped some files.
     func noteLeftOut() { hasLeftOut = true }
 
-    private func place(_ items: Examples) -> String {
-        items.folders.map(user.shown).distinct.joined(separator: " and ")
-    }
-
     private func takeReport() -> [String] {
         var lines = untouched.sorted { $0.key < $1.key }.map(\.value)
         if lines.count > Self.untouchedCountMax {
@@ -204,35 +195,21 @@ final class LocalMerge {
         if let command = gitCommand.take() {
             lines.append("client: skipped the task's .git; to copy it, run: \(command)")
         }
-        if replaced.count > 0 {
-            let versions = replaced.count == 1 ? "version is" : "versions are"
-            lines.append(
-                "client: replaced \(replaced.text); the old \(versions) in \(place(replaced))")
-        }
-        if companions.count > 0 {
-            lines.append(
-                "client: moved \(companions.text) to \(place(companions)), since they do not fit the "
-                    + "task's version")
-        }
-        if withdrawn.count > 0 {
-            lines.append(
-                "client: moved \(withdrawn.text), which the task has removed, to \(place(withdrawn))"
-            )
-        }
-        if dangling.count > 0 {
+        lines += backups.take().map { "client: \($0)" }
+        if let names = dangling.text {
             let links = dangling.count == 1 ? "a link came" : "links came"
             lines.append(
-                "client: \(links) back without a target on this machine: \(dangling.text); to get "
+                "client: \(links) back without a target on this machine: \(names); to get "
                     + "a target that is in /work, copy it too, or name it in --download")
         }
-        if respelled.count > 0 {
+        if let names = respelled.text {
             lines.append(
-                "client: wrote \(respelled.text) with full-width characters, since this folder's file "
+                "client: wrote \(names) with full-width characters, since this folder's file "
                     + "system forbids those such as : and ? in names")
         }
-        if unlinkable.count > 0 {
+        if let names = unlinkable.text {
             lines.append(
-                "client: left out \(unlinkable.text), since this folder's file system has no links; "
+                "client: left out \(names), since this folder's file system has no links; "
                     + "use the target, or copy the results to another disk: client cp \(task): FOLDER"
             )
         }
@@ -247,28 +224,24 @@ final class LocalMerge {
             )
         }
         lines += home.take(for: task).map { "client: \($0)" } + takeLinesOnParts()
-        (replaced, dangling, untouched) = (Examples(), Examples(), [:])
-        (withdrawn, companions, isBackdated) = (Examples(), Examples(), false)
-        (unkept.paths, unlinkable, respelled) = (Examples(), Examples(), Examples())
+        (dangling, unlinkable, respelled) = (NamedFiles(), NamedFiles(), NamedFiles())
+        (untouched, isBackdated) = ([:], false)
         return conflicts.take() + lines
     }
 
     private func takeLinesOnParts() -> [String] {
         defer { (hasLeftOut, retried, partialParts) = (false, PathTally(), []) }
-        defer { (untoldSeparated, outdated) = (Examples(), Examples()) }
+        defer { (untoldSeparated, outdated) = (NamedFiles(), NamedFiles()) }
         let leftOut =
             "skipped a build folder, an environment or .git, so the results still count as "
             + "unfetched; name it in 'client cp' to get it; when you have what you need, run: "
             + "client discard \(task)"
         return [
             hasLeftOut ? leftOut : nil,
-            unkept.paths.text.nonEmpty.map {
-                "'client undo' cannot bring back the old \($0): \(unkept.cause)"
+            outdated.text.map {
+                "kept \($0), which a later step has written again; what this one wrote is in \(outdated.place)"
             },
-            outdated.text.nonEmpty.map {
-                "kept \($0), which a later step has written again; what this one wrote is in \(place(outdated))"
-            },
-            untoldSeparated.text.nonEmpty.map {
+            untoldSeparated.text.map {
                 isSweepSeparated
                     ? "several members made the same run folder, so the later ones are \($0); \(ConflictLines.apartAdvice)"
                     : "another run has made the same run folder, so this one's is \($0)"
@@ -302,13 +275,9 @@ final class LocalMerge {
 
     func add(_ note: MergeNote, canRepeat: Bool) {
         switch note {
-        case .replaced(let path, let folder):
-            replaced.add(Self.shown(path), in: folder)
-        case .companions(let others, let path, let folder):
-            let names = others.map(Self.shown).joined(separator: " and ")
-            companions.add("\(names) with the old \(Self.shown(path))", in: folder)
-        case .withdrawn(let path, let folder):
-            withdrawn.add(withdrawn.count < Examples.countMax ? user.shown(path) : path, in: folder)
+        case .replaced, .companions, .withdrawn, .swept, .expired, .evicted, .unrecorded, .newStore,
+            .grown:
+            backups.add(note)
         case .dangling(let path, let target) where target.contains("/.cache/"):
             home.addCacheLink(Self.shown(path), to: target)
         case .dangling(let path, let target): dangling.add("\(Self.shown(path)) -> \(target)")
@@ -320,9 +289,6 @@ final class LocalMerge {
             if !outdated.first.contains(Self.shown(path)) {
                 outdated.add(Self.shown(path), in: folder)
             }
-        case .unkept(let path, let cause):
-            unkept.paths.add(Self.shown(path))
-            unkept.cause = cause
         case .backdated: isBackdated = true
         case .partial(let path): partial = path
         case .untouched(let local, let kind, let path):

@@ -5,6 +5,7 @@ import FileTrees
 import Foundation
 import Glibc
 import Model
+import Secrets
 
 /// The user whose folders a download changes: where their records are, and how they are told.
 package struct LocalUser: Sendable {
@@ -23,6 +24,9 @@ package struct LocalUser: Sendable {
 
     /// The real path of the home.
     var home: String? { variables["HOME"].flatMap { LocalPath($0).resolved } }
+
+    /// The name of this host.
+    var machine: String { HostIdentity().name }
 
     /// The folder for the records that must outlive a deleted cache.
     var statePath: String? {
@@ -49,6 +53,32 @@ package struct LocalUser: Sendable {
         return LocalPath(path).way(from: real("."))
     }
 
+    /// An absolute path as a table shows it: as `shown` does, or else from `~`.
+    func brief(_ path: String) -> String { path.lies(in: start) ? shown(path) : homeRelative(path) }
+
+    /// An absolute path, written with `~` if it lies in the home.
+    func homeRelative(_ path: String) -> String {
+        guard let home, home != "/", path.lies(in: home) else { return path }
+        return path == home ? "~" : "~/\(LocalPath(path).below(home))"
+    }
+
+    /// The folder that has a store of old versions.
+    func place(ofStore store: String) -> String {
+        let folder = LocalPath(store).parent.path
+        return folder.lies(in: "\(start)/.magpie") ? shown(folder) : homeRelative(folder)
+    }
+
+    /// The names by which a path that was typed lies in the project, if a link leads it out of that.
+    func linkedNames(of path: String) -> [String]? {
+        let (typed, start) = (HomePathFinder.joining(path, to: real(".")), start)
+        guard typed.lies(in: start), !LocalPath(typed).names.contains(".."),
+            case let end = real(path), !end.lies(in: start),
+            Files.exists("\(start)/\(ProjectFile.name)"),
+            !Files.exists("\(Self.root(of: end))/\(ProjectFile.name)")
+        else { return nil }
+        return LocalPath(LocalPath(typed).below(start)).names
+    }
+
     /// Describes a download of the task's `path` to `destination`, for its journal.
     func header(task: String, name: String?, path: String, to destination: String, isRenaming: Bool)
         -> JournalHeader
@@ -56,9 +86,9 @@ package struct LocalUser: Sendable {
         var header = JournalHeader()
         let target = real(destination)
         (header.task, header.name, header.path, header.command) = (task, name ?? "", path, command)
-        header.root = Self.root(
-            of: isRenaming && !path.isEmpty ? LocalPath(target).parent.path : target)
-        (header.start, header.home) = (start, home ?? "")
+        let folder = isRenaming && !path.isEmpty ? LocalPath(target).parent.path : target
+        header.root = linkedNames(of: destination) == nil ? Self.root(of: folder) : start
+        (header.start, header.home, header.machine) = (start, home ?? "", machine)
         let (names, above) = (LocalPath(target).names, LocalPath(path).names.dropLast())
         header.top =
             names.suffix(above.count) == above ? Files.path(names.dropLast(above.count)) : target

@@ -92,14 +92,14 @@ final class PartSharing {
         _ options: inout MergeOptions, of part: ResultPart, in destination: Download.Destination,
         _ manifest: TreeManifest, _ source: BlobDownloader
     ) throws {
-        let found = try runFolders.find(in: manifest, source, below: options.scope.subpath).filter {
-            !options.scope.isExcluded($0)
-        }
+        let found = try runFolders.find(in: manifest, from: source, below: options.scope.subpath)
+            .filter {
+                !options.scope.isExcluded($0)
+            }
         guard !found.isEmpty else { return }
         let member = isApart ? nil : part.members(in: task)?.prefix(while: \.isNumber)
         let sweep = task.array?.retryOf?.first ?? task.member?.array ?? task.id
-        // Claim the local path, which a copy of one subfolder shares with a copy of all results.
-        let top = local.user.real(destination.path)
+        let top = local.user.real(destination.path) + (destination.namesCopy ? "" : "/")
         let depth = max(LocalPath("\(options.scope.subpath)").names.count - 1, 0)
         var (own, suffixes) = (options, [TreePath: String]())
         // A retry without checkpoints starts over, as a second run would.
@@ -112,14 +112,17 @@ final class PartSharing {
             || !options.scope.takesContent && !destination.namesCopy
         {
             let path = LocalPath("\(folder)").names.dropFirst(depth).joined(separator: "/")
+            // Claim the local path, which a copy of one subfolder shares with a copy of all results.
+            let place = own.scope.localPath(of: folder, in: top)
+            let real = String(decoding: place, as: UTF8.self)
             // The member that is downloaded first keeps the name, also in later downloads.
             let usual =
                 member.flatMap {
-                    local.origins.claim("\(sweep) \(top)/\(path)", as: "\($0)")
+                    local.origins.claim("\(sweep) \(real)", as: "\($0)")
                         ? nil : ".task-\($0)"
                 } ?? ""
             func fact(_ run: String) -> String {
-                RunFolders.renamingFact(of: run, isSweep: member != nil, at: "\(top)/\(path)")
+                RunFolders.renamingFact(of: run, isSweep: member != nil, at: real)
             }
             // A step or a retry continues the folder of its parent, under whatever name that has here.
             let parents =
@@ -128,9 +131,7 @@ final class PartSharing {
                 member == nil ? parents.last { $0 != sweep && local.origins.knows(fact($0)) } : nil
             let isForeign =
                 !destination.force
-                && (owner != nil
-                    || LocalHistory(own).isForeign(
-                        own.scope.localPath(of: folder, in: destination.path) + usual.utf8))
+                && (owner != nil || LocalHistory(own).isForeign(place + usual.utf8))
             let unique = ".task-\((owner ?? sweep).suffix(12))" + (member.map { "-\($0)" } ?? "")
             guard let suffix = isForeign ? unique : usual.nonEmpty else { continue }
             if owner == nil { local.origins.claim(fact(sweep)) }

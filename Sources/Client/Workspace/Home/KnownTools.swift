@@ -141,6 +141,10 @@ enum KnownTools {
         "Cargo.toml",
     ]
 
+    private static let sourceEndings = Set(
+        "c cc cpp cu f90 go h hpp ipynb java jl js md py R rs sh smk toml yaml yml".split(
+            separator: " "))
+
     /// The known launchers; pyenv, nvm and pixi are not listed, since separate code handles them.
     static let launchers = [
         Launcher(
@@ -164,16 +168,6 @@ enum KnownTools {
     /// outputs refer to those files.
     static let stagingFolders = ["wandb": ".local/share/wandb/artifacts/staging"]
 
-    /// The per-run output folders that tools name with a counter or a timestamp.
-    ///
-    /// Each has a pattern for the end of the folder's path, and optionally a file it must contain.
-    static let runFolders: [(pattern: String, marker: String?)] = [
-        (#"version_\d+"#, nil),  // Lightning
-        (#"(outputs|multirun)/\d{4}-\d\d-\d\d/\d\d-\d\d-\d\d"#, nil),  // Hydra
-        (#"runs/[a-z-]+/(train|val|predict|track|tune|exp)-?\d*"#, nil),  // YOLO
-        (#"\d+"#, "run.json"),  // Sacred
-    ]
-
     /// Whether a path leads through the folder of an experiment tracker.
     static func isTrackers(_ path: String) -> Bool {
         LocalPath(path).names.contains(where: trackers.map(\.folder).contains)
@@ -182,6 +176,12 @@ enum KnownTools {
     /// Whether a folder has a build that goes by modification times.
     static func hasBuild(in folder: String) -> Bool {
         buildFiles.contains { Files.exists("\(folder)/\($0)") }
+    }
+
+    /// Whether a file's name says that people write it, and not a build.
+    static func isSource(_ name: String) -> Bool {
+        buildFiles.contains(name)
+            || sourceEndings.contains(name.drop { $0 != "." }.split(separator: ".").last ?? "")
     }
 
     /// Whether a variable moves a model cache, whose entries go one by one.

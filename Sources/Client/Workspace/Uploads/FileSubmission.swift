@@ -179,6 +179,13 @@ package struct FileSubmission {
         }
     }
 
+    /// Notes that an attached task is about to bring its files, so that `undo` can tell if none come.
+    package func noteRun(of task: TaskView) {
+        guard files.returnsFiles, case let user = LocalUser.current else { return }
+        user.journals?.noteRun(
+            JournalHeader.label(of: task.id, named: task.name ?? ""), in: user.start)
+    }
+
     /// With `--here`, makes the folder's local paths link to `/work` in the task.
     package mutating func linkFolder(logicalPath: String?) {
         guard files.here, let real = LocalPath(files.top).resolved else { return }

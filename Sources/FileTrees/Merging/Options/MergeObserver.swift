@@ -29,6 +29,8 @@ package struct MergeConflict: Hashable, Sendable {
         case unsentJournal
         /// The local file has content, and the interrupted attempt's version is empty.
         case emptyPartial
+        /// The local file could be neither kept for `undo` nor backed up.
+        case unkept
     }
 
     /// The local entry's path, starting with the destination.
@@ -43,16 +45,26 @@ package struct MergeConflict: Hashable, Sendable {
 ///
 /// Its local paths are unescaped, and begin with the destination folder.
 package enum MergeNote: Hashable, Sendable {
-    /// A local file or link was replaced; its old version is in the backup folder `keptIn`.
-    case replaced(String, keptIn: String)
+    /// A local file or link was replaced, and its old version backed up.
+    case replaced(String, Backup)
+    /// An earlier sweep's `NAME.task-INDEX` was removed, since this one has replaced `NAME`.
+    case swept(String)
     /// The local file `of` was replaced, and was backed up in the folder `keptIn` together with the
     /// listed companion files, such as database journals.
     case companions([String], of: String, keptIn: String)
     /// A previously downloaded file or link was moved into the backup folder `keptIn`, because the
     /// task has removed it.
     case withdrawn(String, keptIn: String)
-    /// A local file's old version is not, or no longer, kept for `undo`.
-    case unkept(String, cause: String)
+    /// A running task's version stays, though it has removed it, since the old one has expired.
+    case expired(String)
+    /// An old version of this file was removed before its time.
+    case evicted(String, RemovalCause)
+    /// The download's journal could not be written.
+    case unrecorded(cause: String)
+    /// Old versions are kept in this folder of a project, for the first time.
+    case newStore(String)
+    /// The old versions in a folder have doubled in size.
+    case grown(store: String, sizeBytes: UInt64)
     /// A local file stays, because a later step wrote it; this task's version is in `keptIn`.
     case outdated(String, keptIn: String)
     /// The tree's entries at this path were skipped, to protect a local folder such as a venv.
@@ -70,6 +82,24 @@ package enum MergeNote: Hashable, Sendable {
     case backdated
     /// The merge failed; this file holds the part of a large file that had arrived.
     case partial(String)
+}
+
+/// Why an old version goes to `.magpie/replaced`, and is not just kept for `undo`.
+package enum BackupCause: Hashable, Sendable {
+    /// The task has not seen it, or it is protected.
+    case history
+    /// The task has changed Git's `HEAD`, a branch or the stash.
+    case git
+    /// Two runs of a schedule have each appended to the file that was sent.
+    case diverged
+    case unkept(KeepingObstacle)
+}
+
+/// Where an old version was backed up, and why.
+package struct Backup: Hashable, Sendable {
+    /// The download's folder in `.magpie/replaced`.
+    package let folder: String
+    package var cause = BackupCause.history
 }
 
 /// What a merge did.

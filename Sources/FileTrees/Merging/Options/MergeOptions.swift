@@ -51,6 +51,10 @@ package struct Provenance {
     package var downloads: DownloadGlobs?
     /// Whether the tree has an interrupted attempt's files, which a power cut may have emptied.
     package var isPartial = false
+    /// Whether the task has changed Git's `HEAD`, a branch or the stash, and its `.git` stays behind.
+    package var hasChangedGit = false
+    /// The task's inputs; needed only for the run of a schedule.
+    package var sent: SentFiles?
 }
 
 /// What a merge may do in the user's folder, and what it must spare.
@@ -82,6 +86,8 @@ package struct MergeRecords {
     package var earlierUpload: FileOrigins?
     /// Records each change, and keeps what it replaces.
     package var journal = ChangeJournal()
+    /// Finds what earlier sweeps have left beside their files.
+    package var memberCopies = MemberCopies()
     /// Collects the written entries for a later flush to disk.
     package var unsynced: UnsyncedWrites?
     /// Records what the task wrote; set if the destination is the folder that was uploaded.

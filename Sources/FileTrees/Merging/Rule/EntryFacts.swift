@@ -10,6 +10,10 @@ final class EntryFacts: MergeFacts {
     private(set) lazy var staleCompanions =
         set.map { finder.staleCompanions(in: $0, of: path) } ?? []
     private(set) lazy var isOpenForWriting = finder.isOpenForWriting(incoming.target)
+    private(set) lazy var hasDiverged =
+        status.map { finder.origins.isFromEarlierRun(than: finder.provenance.lineage, $0) } == true
+        && finder.provenance.sent?.isExtended(at: path, by: [incoming.target, incoming.temporary])
+            == true
 
     private let incoming: IncomingEntry
     private let finder: FactFinder
@@ -40,6 +44,8 @@ final class EntryFacts: MergeFacts {
     }
 
     var bringsRows: Bool { path.holdsRows(sizeBytes: incoming.new.sizeBytes) }
+
+    var hasChangedGit: Bool { finder.provenance.hasChangedGit }
 
     /// Whether the task has neither written the local file nor been sent it.
     var isUnsent: Bool { !local.origin.isThisTask && status.map(finder.origins.wasSent) == false }

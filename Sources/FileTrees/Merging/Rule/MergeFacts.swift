@@ -60,6 +60,8 @@ protocol MergeFacts {
     var isEmptyPartial: Bool { get }
     /// Whether the task's version is a journal with rows.
     var bringsRows: Bool { get }
+    /// Whether the task has changed Git's `HEAD`, a branch or the stash.
+    var hasChangedGit: Bool { get }
 
     // MARK: Costly facts
 
@@ -75,4 +77,6 @@ protocol MergeFacts {
     var displacesJournals: Bool { get }
     /// Whether a program on this machine has the local file open for writing.
     var isOpenForWriting: Bool { get }
+    /// Whether the local file is an earlier scheduled run's, and both versions extend the one that was sent.
+    var hasDiverged: Bool { get }
 }

@@ -4,13 +4,14 @@ import Model
 ///
 /// Each case names a rule, and as a mutation makes that rule give a wrong action. Decision 121 lists them.
 package enum MergeRule: MutationSwitch {
-    case current, notWritten, absent, sibling, superseded, changed, known, other
+    case current, notWritten, absent, sibling, superseded, changed, known, other, git, diverged
 
     /// What a task may do to a local file, going by that file's history alone.
     enum Claim {
         case none, beside, replace, replaceWithBackup
 
         var writes: Bool { self == .replace || self == .replaceWithBackup }
+        var backupCause: BackupCause? { self == .replaceWithBackup ? .history : nil }
     }
 
     /// What happens at one path.
@@ -28,7 +29,11 @@ package enum MergeRule: MutationSwitch {
         /// The task's version takes the name, and `undo` can bring a local file back.
         case write
         /// The local file moves to `.magpie/replaced`, and the task's version takes its name.
-        case backUpAndWrite
+        case backUpAndWrite(BackupCause)
+
+        var backupCause: BackupCause? {
+            if case .backUpAndWrite(let cause) = self { cause } else { nil }
+        }
     }
 
     /// Decides about one file or link of a tree; asks for a costly fact only if it matters.
@@ -58,7 +63,7 @@ package enum MergeRule: MutationSwitch {
         // The later step may have seen the version of another parent or member instead.
         case .none: .backUpResult
         case .beside: .saveBeside(.changedLocally)
-        case .replace, .replaceWithBackup: replacement(for: facts, claim)
+        case .replace, .replaceWithBackup: replacement(for: facts, claim, mutation)
         }
     }
 
@@ -92,7 +97,9 @@ package enum MergeRule: MutationSwitch {
     }
 
     /// Decides about a file that differs, and that its history lets the task replace.
-    private static func replacement(for facts: some MergeFacts, _ claim: Claim) -> Action {
+    private static func replacement(
+        for facts: some MergeFacts, _ claim: Claim, _ mutation: MergeRule?
+    ) -> Action {
         let local = facts.local
         func spare(_ reason: MergeConflict.Reason) -> Action {
             facts.work == .input ? .stay : .saveBeside(reason)
@@ -104,7 +111,12 @@ package enum MergeRule: MutationSwitch {
         if !local.isForced, !local.origin.isThisTask, facts.isOpenForWriting {
             return spare(.openForWriting)
         }
-        return claim == .replaceWithBackup || facts.isUnsentJournal || facts.hasStaleCompanions
-            ? .backUpAndWrite : .write
+        if facts.hasChangedGit, !local.origin.isThisTask, !mutation.isOn(.git) {
+            return .backUpAndWrite(.git)
+        }
+        if claim == .replaceWithBackup || facts.isUnsentJournal || facts.hasStaleCompanions {
+            return .backUpAndWrite(.history)
+        }
+        return facts.hasDiverged && !mutation.isOn(.diverged) ? .backUpAndWrite(.diverged) : .write
     }
 }
