@@ -119,10 +119,11 @@ import Testing
     @Test func `undo spares a file that is open for writing`() throws {
         try trip.local("echo old | tee log other")
         try trip.run("echo new | tee log other")
-        let log = try #require(Descriptor(path: trip.scratch["here/log"], O_WRONLY | O_APPEND))
-        #expect(trip.undo() == ["changed log", "restored other"])
-        #expect(log.write(Array("row".utf8)))
-        #expect(try trip.local("cat log") == "new\nrow" && trip.kept == "log=old other=new")
+        var log = Descriptor(path: trip.scratch["here/log"], O_WRONLY | O_APPEND)
+        #expect(trip.undo() == ["open log", "restored other"] && log?.status != nil)
+        #expect(try trip.files == "log=new other=old")
+        log = nil
+        #expect(try trip.undo() == ["restored log"] && trip.files == "log=old other=old")
     }
 
     @Test(arguments: ["ck9 ck10", "ck9"])

@@ -18,7 +18,7 @@ package struct OutputMarks: Hashable, Sendable {
     /// The input files among the outputs (`carried`) that the task rewrote with identical content;
     /// empty if there are more than `rewrittenMax`.
     package var rewritten: Set<TreePath> = []
-    /// The files that hold Git's `HEAD`, a branch or the stash, if the task has changed them.
+    /// The files that hold Git's `HEAD`, a branch or the stash, if the task or a parent has changed them.
     ///
     /// They are listed even if `--download` keeps them out of the outputs.
     package var git: Set<TreePath> = []

@@ -10,8 +10,12 @@ package struct Undo {
         case removed
         /// Only its old mode and time return, since the download had the same content.
         case retimed
-        /// It stays, since it has changed or is open for writing, or belongs to such a database.
+        /// It stays, since it has changed, or belongs to a database that has or is locked.
         case changed
+        /// It stays, since a program is writing it; the journal stays too, for another try.
+        case open
+        /// It stays, since its old version was written to through another hard link.
+        case altered
         /// It stays, since its old version is no longer kept.
         case expired
         /// It stays because of this error; the journal stays too, for another try.
@@ -49,7 +53,7 @@ package struct Undo {
         plan = entries.values.sorted { $0.path < $1.path }.compactMap { entry in
             let isOpen = open.contains(entry.path.mainFile ?? entry.path)
             return Self.outcome(of: entry, among: entries, endedAt: end).map {
-                (entry, isOpen && $0 != .retimed ? .changed : $0)
+                (entry, isOpen && ($0 == .restored || $0 == .removed) ? .open : $0)
             }
         }
         if !isDryRun, run() { folder.remove(file) }
@@ -89,7 +93,9 @@ package struct Undo {
         {
             return .changed
         }
-        guard set.allSatisfy(\.hasOldVersion) else { return .expired }
+        if let lacking = set.first(where: { !$0.hasOldVersion }) {
+            return lacking.version == .inPlace || lacking.oldFile == nil ? .expired : .altered
+        }
         return entry.before == nil ? .removed : .restored
     }
 
@@ -103,8 +109,12 @@ package struct Undo {
             + plan.indices.filter { plan[$0].entry.before != nil }
         for index in order {
             let (entry, outcome) = plan[index]
+            guard outcome != .open else {
+                isWhole = false
+                continue
+            }
             do throws(FileTreeError) {
-                if outcome != .changed, outcome != .expired {
+                if ![.changed, .expired, .altered].contains(outcome) {
                     if try reverse(entry, unsynced) { continue }
                     plan[index].outcome = .changed
                 }

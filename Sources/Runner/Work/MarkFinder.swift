@@ -36,6 +36,7 @@ struct MarkFinder {
             try sort(
                 globs == nil ? same.filter { $1.kind != .folder } : same, of: kept, into: &marks)
             Self.markDatabases(among: kept, in: &marks)
+            if outputs != nil { marks.git.formUnion(parentsGitChanges()) }
         }
         var remarks: [OutputRemark] = []
         if globs != nil, keptFiles.allSatisfy(marks.unchanged.contains) {
@@ -106,6 +107,12 @@ struct MarkFinder {
         for (path, entry) in same where entry.kind != .folder && !marks.unchanged.contains(path) {
             marks.carried.insert(path)
         }
+    }
+
+    /// What the task's parents have changed in Git's state; it has started from the files that they left.
+    private func parentsGitChanges() -> [TreePath] {
+        let trees = Set(files.imports.flatMap { $0.parts.prefix(1) }.compactMap(\.marks))
+        return trees.flatMap { (try? OutputMarks($0, from: blobs.reader(of: $0)))?.git ?? [] }
     }
 
     /// Marks a database and all its journals as written if any has new data, else as unwritten.

@@ -13,7 +13,8 @@ struct KeptVersionsTests {
         "takes_back_all_workers", "removes_what_a_later_run_outdates",
     ]
     private static let reverting = [
-        "backs_up_what_git_reverts", "names_a_run_of_another_branch", "names_touch_beside_a_build",
+        "backs_up_what_git_reverts", "backs_up_what_git_reverts_elsewhere",
+        "names_a_run_of_another_branch", "names_touch_beside_a_build",
         "backs_up_a_schedules_rows", "gives_each_member_its_run_folder",
     ]
     private static let disks = [

@@ -102,6 +102,11 @@ struct ScheduleAddCommand: SubmittingCommand {
         }
         var run = try sharedRequest()
         run.files.noDelete = true
+        if run.files.here, run.spec.command.contains(where: { $0.contains(">>") }) {
+            Output.notice(
+                "each run starts from the files as they are now, so >> does not collect the rows of several runs"
+            )
+        }
         var request = AddScheduleRequest(cron: cron, spec: try run.checkedSpec())
         (request.timeZone, request.overlap, request.ack) = (zone, overlap, ack)
         request.deadlineSeconds = try RunRequest.reading("--deadline", deadline, Quantities.seconds)

@@ -32,8 +32,7 @@ package final class Download: @unchecked Sendable {
         in: destination.path, grid: try? task.spec?.checkedGrid())
     private lazy var sharing = PartSharing(of: task, isApart: destination.isApart, local)
 
-    /// The inputs of a schedule's run.
-    private var sent: SentFiles?
+    private lazy var history = TaskHistory(of: task, path: request.path, reader)
 
     /// The maximum number of result parts in a batch; `batchEntryCount` is a soft limit on the
     /// batch's tree entries.
@@ -67,7 +66,7 @@ package final class Download: @unchecked Sendable {
     ///
     /// - Throws: `Unreachable`, an interruption, or any failure of a task that has only one part.
     package func merge(_ parts: [ResultPart]) async throws {
-        await findInputs()
+        await history.prepare(for: parts)
         for part in parts { Output.notice(part.loss.flatMap { missing.add(part, $0) }) }
         var due = parts.filter {
             $0.files != nil || $0.marks != nil && destination.comparison != nil
@@ -98,7 +97,7 @@ package final class Download: @unchecked Sendable {
 
     /// Writes one `--follow` update; a part that fails does not hold up the others.
     func mergeRound(_ parts: [ResultPart]) async throws {
-        await findInputs()
+        await history.prepare(for: parts)
         try await reader.blocking { [self] in
             try reader.fetchManifests(of: parts)
             let results = parts.map { part in
@@ -135,16 +134,6 @@ package final class Download: @unchecked Sendable {
         reader.interruption.note(SIGINT)
         local.isHalted.store(true, ordering: .relaxed)
         local.conclude()
-    }
-
-    private func findInputs() async {
-        guard task.schedule != nil, sent == nil, task.spec?.files?.inputs != nil,
-            let inputs = try? await reader.api.connection.inputs(of: task.id)
-        else { return }
-        sent = SentFiles { [reader] in
-            let (manifest, source) = try reader.open(inputs)
-            return (try FileListing(manifest.tree.digest, from: source), source)
-        }
     }
 
     private func report(isLast: Bool) {
@@ -324,8 +313,8 @@ package final class Download: @unchecked Sendable {
             destination.comparison)
         destination.placeBackups(of: selection.subpath, in: &options)
         options.provenance.hasChangedGit =
-            !destination.isHomePath && hasChangedGit(part, selection, marks)
-        options.provenance.sent = sent
+            !destination.isHomePath && history.hasChangedGit(part, selection, marks)
+        options.provenance.sent = history.sent
         if destination.isHomePath { options.policy.wasSentInPlace = { _ in true } }
         options.provenance.isPartial = part.unstored.map { $0.error == nil } ?? false
         Output.notice(part.notice)
@@ -370,19 +359,6 @@ package final class Download: @unchecked Sendable {
             try DamagedFiles.mergeRest(
                 of: tree, after: error, from: source, into: path, options: options)
         }
-    }
-
-    /// Whether a part's task has changed Git's `HEAD`, a branch or the stash, and its `.git` stays behind.
-    private func hasChangedGit(_ part: ResultPart, _ selection: FileSelection, _ marks: OutputMarks)
-        -> Bool
-    {
-        guard !selection.includesGit, !part.isInputs, !part.isCheckpoint else { return false }
-        // Rounds and older nodes do not mark it, but a tree that has only changes shows it.
-        let showsChanges =
-            part.hasExited && part.unstored == nil
-            || request.path.isEmpty && task.spec?.files?.download?.isEmpty != false
-        return !marks.git.isEmpty
-            || showsChanges && selection.gitState.contains(where: marks.isMade)
     }
 
     private func options(

@@ -53,11 +53,12 @@ struct ReplacementReview {
         let folders = files.flatMap { LocalPath($0.path).parent.ancestry }.filter {
             $0.lies(in: root)
         }
+        let builds = folders.distinct.prefix(Self.buildFolderCountMax).filter(KnownTools.hasBuild)
         guard let submittedNanoseconds, let oldest = files.map(\.nanoseconds).min(),
-            folders.distinct.prefix(Self.buildFolderCountMax).contains(where: KnownTools.hasBuild),
+            !builds.isEmpty,
             let (product, nanoseconds) = LocalProducts(
                 in: root, after: max(submittedNanoseconds, oldest), origins,
-                isProduct: { !KnownTools.isSource($0) }
+                isProduct: { name in builds.contains { KnownTools.mayBuild(name, in: $0) } }
             ).newest
         else { return nil }
         let older = files.filter { $0.nanoseconds < nanoseconds }.map { user.shown($0.path) }

@@ -178,10 +178,19 @@ enum KnownTools {
         buildFiles.contains { Files.exists("\(folder)/\($0)") }
     }
 
-    /// Whether a file's name says that people write it, and not a build.
-    static func isSource(_ name: String) -> Bool {
-        buildFiles.contains(name)
-            || sourceEndings.contains(name.drop { $0 != "." }.split(separator: ".").last ?? "")
+    /// Whether the build in a folder may make a file: it is no source, and a Makefile or Snakefile has its name
+    /// or a pattern for its ending.
+    static func mayBuild(_ name: String, in folder: String) -> Bool {
+        let ending = name.drop { $0 != "." }.split(separator: ".").last ?? ""
+        guard !buildFiles.contains(name), !sourceEndings.contains(ending) else { return false }
+        let words =
+            [name] + (ending.isEmpty ? [] : ["%", "*", ")", "}", "="].map { "\($0).\(ending)" })
+        return buildFiles.filter { Files.exists("\(folder)/\($0)") }.contains {
+            !$0.hasSuffix("akefile")
+                || LocalPath("\(folder)/\($0)").lines.contains {
+                    words.contains(where: $0.contains)
+                }
+        }
     }
 
     /// Whether a variable moves a model cache, whose entries go one by one.

@@ -83,8 +83,8 @@ struct BackupNotices {
             "the task has changed Git's HEAD, a branch or the stash, which may be why it replaced \(names); "
                 + "\(place); to take that back, run: client undo"
         case .diverged:
-            "replaced \(names), which lacks what the schedule's earlier run had appended, since each run "
-                + "starts from the files that were sent; \(place); let each run write a file of its own"
+            "replaced \(names), which each run of the schedule extends from the version that was sent; if the runs "
+                + "append, the earlier one's rows are now only in \(files.place)"
         case .unkept(.failure(let failure)):
             "replaced \(names); \(place), since 'client undo' could not keep it: \(failure)"
         case .unkept(.otherDisk(let offer)):

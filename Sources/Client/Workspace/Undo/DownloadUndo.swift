@@ -63,7 +63,7 @@ package struct DownloadUndo {
         }
         let doubt =
             records.folder.run(in: user.start, after: file).map {
-                "the later run of \($0) has brought no files"
+                "\($0.isEmpty ? "a later run" : "the later run of \($0)") has left no download to take back"
             }
             ?? foreign.map { RecordedDownloads.text(onForeign: $0.header) }
             ?? (JournalSummary(of: file).isOpen
@@ -126,7 +126,10 @@ package struct DownloadUndo {
         case .restored: (isDryRun ? "restore" : "restored", nil)
         case .removed: (isDryRun ? "remove" : "removed", nil)
         case .retimed: nil
-        case .changed: (left, ", which has changed since, or is in use")
+        case .changed: (left, ", which has changed since, or belongs to a database in use")
+        case .open:
+            (left, ", which a program has open for writing; close it, and run this command again")
+        case .altered: (left, ", whose old version has changed since, through another hard link")
         case .expired: (left, ", whose old version is no longer kept")
         case .failed(let cause): (left, ": \(cause); mend that, and run this command again")
         }

@@ -65,6 +65,9 @@ package struct KeptDownloads {
             + spared.map {
                 "Kept the download of \($1.label), whose task may still send files; to forget it too, "
                     + "run: client undo --forget \($1.task)"
+            }
+            + due.map(\.header.root).distinct.filter { !Files.exists($0) }.prefix(3).map {
+                "\(Shell.quoted($0)) is gone; if it has moved and has a .magpie/undo, run there: client undo --forget"
             } + remarks(all.map(\.summary))
     }
 

@@ -1,0 +1,63 @@
+import APIClient
+import ControlAPI
+import FileTrees
+import Model
+
+/// Finds what a task's tree alone does not say: what the task was sent, and whether it has changed Git's state.
+final class TaskHistory {
+    /// The inputs of a schedule's run.
+    private(set) var sent: SentFiles?
+
+    private let task: TaskView
+    private let reader: PartReader
+    /// Whether all of the task's changes are asked for, so that its trees show those in `.git` too.
+    private let isWhole: Bool
+    private var wasGitChangedInTask = false
+
+    /// Prepares for a download of the task's `path`.
+    init(of task: TaskView, path: String, _ reader: PartReader) {
+        (self.task, self.reader) = (task, reader)
+        isWhole = path.isEmpty && task.spec?.files?.download?.isEmpty != false
+    }
+
+    /// Asks the cluster for what merging these parts needs; an error only costs a warning.
+    func prepare(for parts: [ResultPart]) async {
+        let connection = reader.api.connection
+        if task.schedule != nil, sent == nil, task.spec?.files?.inputs != nil,
+            let inputs = try? await connection.inputs(of: task.id)
+        {
+            sent = SentFiles { [reader] in
+                let (manifest, source) = try reader.open(inputs)
+                return (try FileListing(manifest.tree.digest, from: source), source)
+            }
+        }
+        guard !isWhole, !wasGitChangedInTask, !task.isTerminal, task.array == nil,
+            task.spec?.localCommit != nil,
+            parts.contains(where: { $0.files != nil && !$0.isInputs && !$0.isCheckpoint }),
+            let submitted = Lineage(of: task).submittedNanoseconds
+        else { return }
+        // What was sent has kept its times.
+        for path in [".git/HEAD", ".git/refs"] where !wasGitChangedInTask {
+            guard let tree = try? await connection.snapshot(of: task.id, rank: nil, below: path)
+            else { return }
+            let isChanged = try? await reader.blocking { [reader] in
+                let (manifest, source) = try reader.open(tree)
+                return try FileListing(manifest.tree.digest, from: source).items.contains {
+                    $0.isGitState && $1.entry.kind == .file
+                        && $1.entry.modifiedNanoseconds > submitted
+                }
+            }
+            wasGitChangedInTask = isChanged == true
+        }
+    }
+
+    /// Whether a part's task has changed Git's `HEAD`, a branch or the stash, and its `.git` stays behind.
+    func hasChangedGit(_ part: ResultPart, _ selection: FileSelection, _ marks: OutputMarks) -> Bool
+    {
+        guard !selection.includesGit, !part.isInputs, !part.isCheckpoint else { return false }
+        // Rounds and older nodes do not mark it, but a tree that has only changes shows it.
+        let showsChanges = isWhole || part.hasExited && part.unstored == nil
+        return !marks.git.isEmpty || wasGitChangedInTask && !part.hasExited
+            || showsChanges && selection.gitState.contains(where: marks.isMade)
+    }
+}
