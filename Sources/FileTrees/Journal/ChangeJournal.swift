@@ -84,7 +84,7 @@ package final class ChangeJournal {
     package var replacedFiles: [(path: String, nanoseconds: Int64)] {
         log.entries.values.filter {
             $0.before?.kind == .file && $0.after?.kind == .file && $0.changesContent
-        }.sorted { $0.path < $1.path }.map { ("/\($0.path)", $0.after?.modifiedNanoseconds ?? 0) }
+        }.map { ("/\($0.path)", $0.after?.modifiedNanoseconds ?? 0) }
     }
 
     // MARK: Changes

@@ -20,7 +20,9 @@ struct ReplacementReview {
     private static let buildFolderCountMax = 100
 
     init(of task: TaskView, in root: String, _ origins: FileOrigins) {
-        (self.root, self.origins, commit) = (root, origins, task.spec?.localCommit)
+        (self.root, self.origins, commit) = (
+            root, origins, task.spec?.sync == true ? nil : task.spec?.localCommit
+        )
         submittedNanoseconds = Lineage.submissionTime(of: task.id)
     }
 
@@ -28,7 +30,8 @@ struct ReplacementReview {
     mutating func lines(about files: [(path: String, nanoseconds: Int64)], isGitTold: Bool)
         -> [String]
     {
-        let files = files.filter { $0.path.lies(in: root) }
+        let inside = "\(root)/".utf8
+        let files = files.filter { $0.path.utf8.starts(with: inside) }
         guard !files.isEmpty else { return [] }
         return [isGitTold ? nil : lineOnBranch(files.map(\.path)), lineOnBuild(files)]
             .compactMap { $0 }
@@ -40,8 +43,9 @@ struct ReplacementReview {
         let tracked = Set(
             GitCheckout.trackedFiles(in: root, ifApartFrom: commit, environment: user.variables)
                 .map { "\(root)/\($0)" })
+        guard !tracked.isEmpty else { return nil }
         var names = NamedFiles()
-        for path in paths where tracked.contains(path) { names.add(user.shown(path)) }
+        for path in paths.sorted() where tracked.contains(path) { names.add(user.shown(path)) }
         guard let text = names.text else { return nil }
         self.commit = nil
         return
@@ -50,9 +54,11 @@ struct ReplacementReview {
     }
 
     private mutating func lineOnBuild(_ files: [(path: String, nanoseconds: Int64)]) -> String? {
-        let folders = files.flatMap { LocalPath($0.path).parent.ancestry }.filter {
-            $0.lies(in: root)
-        }
+        let parents = Set(
+            files.map { $0.path.utf8.dropLast($0.path.utf8.reversed().prefix { $0 != 0x2F }.count) }
+                .map(Array.init))
+        let folders = parents.map { String(decoding: $0, as: UTF8.self) }.sorted()
+            .flatMap { LocalPath($0).ancestry }.filter { $0.lies(in: root) }
         let builds = folders.distinct.prefix(Self.buildFolderCountMax).filter(KnownTools.hasBuild)
         guard let submittedNanoseconds, let oldest = files.map(\.nanoseconds).min(),
             !builds.isEmpty,
@@ -62,6 +68,7 @@ struct ReplacementReview {
             ).newest
         else { return nil }
         let older = files.filter { $0.nanoseconds < nanoseconds }.map { user.shown($0.path) }
+            .sorted()
         guard !older.isEmpty else { return nil }
         self.submittedNanoseconds = nil
         let rest = older.count > Self.touchedCountMax ? " ('client undo --dry-run' lists all)" : ""
