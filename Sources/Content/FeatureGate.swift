@@ -112,8 +112,10 @@ package struct FeatureGate: Sendable {
     /// Raises the feature level required to join, if older nodes would mishandle a task.
     ///
     /// A task with `--on-partition pause` may leave permanent entries in the lock. An older node
-    /// would run an updated task as it was submitted, and take a shared GPU for free.
+    /// would run an updated task as it was submitted, and take a shared GPU for free. It could not
+    /// read a remark on a checkpoint's outputs.
     package mutating func note(_ spec: TaskSpec, isUpdated: Bool = false) -> [Action] {
+        if spec.checkpointsOutputs { return raiseFloor(to: .release8) }
         if isUpdated || spec.isHeld || spec.firstSince != nil || spec.parallelCeiling != nil
             || spec.resources.gpuMebibytes > 0
         {
@@ -172,6 +174,7 @@ package struct FeatureGate: Sendable {
 extension TaskSpec {
     /// The feature level that a node needs to understand the task.
     package var requiredFeatures: FeatureLevel {
+        guard !syncsEdits, !checkpointsOutputs else { return .release8 }
         guard !isHeld, firstSince == nil, resources.gpuMebibytes == 0 else { return .release7 }
         guard !livesAtHome, homePaths.isEmpty, data.isEmpty else { return .release6 }
         guard onPartition != .pause, grid.isEmpty, !replacesInWords else { return .release5 }

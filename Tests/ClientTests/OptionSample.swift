@@ -424,6 +424,27 @@ struct OptionSample: CustomTestStringConvertible, Sendable {
                 "pids":4096,"restart":"on-node-loss","unnamed_limits":["cpus","memory","pids"]}
                 """#,
             line: "client run --first --hold --notify start,fail true"),
+        OptionSample(
+            testDescription: "sync",
+            request: #"{"command":["true"],"sync":true}"#,
+            wire: "NgEGAQR0cnVlBQVkgICAIAYCgAQIAQELBYCQ38BKOwEHPAMAAABcCwAAAYDgpZa7EQAAkgEBAQ==",
+            shown: #"""
+                {"checkpoint_every_seconds":300,"command":["true"],"cpus":0.1,"desk":true,"files":{},\#
+                "grace_seconds":10,"memory":67108864,"network":"none","on_partition":"rerun","pids":4096,\#
+                "restart":"on-node-loss","sync":true,"unnamed_limits":["cpus","memory","pids"]}
+                """#,
+            line: "client run --sync --here true"),
+        OptionSample(
+            testDescription: "checkpoints with outputs",
+            request: #"{"command":["true"],"checkpoint":"ck","checkpoint_outputs":true}"#,
+            wire: "NgEGAQR0cnVlBQVkgICAIAYCgAQIAQELBYCQ38BKOwEHPAMAAABQCwJja4DgpZa7EQAAlAEBAQ==",
+            shown: #"""
+                {"checkpoint":"ck","checkpoint_every_seconds":300,"checkpoint_outputs":true,"command":["true"],\#
+                "cpus":0.1,"files":{},"grace_seconds":10,"memory":67108864,"network":"none",\#
+                "on_partition":"rerun","pids":4096,"restart":"on-node-loss",\#
+                "unnamed_limits":["cpus","memory","pids"]}
+                """#,
+            line: "client run --checkpoint ck --checkpoint-outputs true"),
     ]
 
     /// The properties of the released OpenAPI schema `Spec`, without their descriptions.

@@ -96,8 +96,7 @@ import Testing
         // `SoftwareUploadTests` covers it.
         #expect(unset(in: specs, plainSpec) == (setByNodes + ["software"]).sorted())
         #expect(unset(in: specs.map(\.options), plainSpec.options) == [])
-        // No flag enables live sync, so `CheckpointOptionTests` covers it.
-        #expect(unset(in: views, plainView) == ["desk", "software"])
+        #expect(unset(in: views, plainView) == ["software"])
         #expect(unset(in: views.map(\.container), plainView.container) == [])
     }
 

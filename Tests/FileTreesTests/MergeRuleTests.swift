@@ -7,7 +7,8 @@ import Testing
     enum Flag: Sendable {
         case changed, protected, forced, input, repeated
         case followsDatabase, otherKind, knownKind, emptyPartial, bringsRows, git
-        case equal, setInUse, unsentJournal, staleCompanions, displacesJournals, open, diverged
+        case equal, setInUse, unsentJournal, staleCompanions, displacesJournals, open, diverged,
+            echo
     }
 
     /// Notes which costly facts the rule asks for.
@@ -39,6 +40,7 @@ import Testing
         var hasStaleCompanions: Bool { ask(.staleCompanions) }
         var displacesJournals: Bool { ask(.displacesJournals) }
         var isOpenForWriting: Bool { ask(.open) }
+        var isEcho: Bool { flags.contains(.echo) }
         var hasDiverged: Bool { ask(.diverged) }
 
         private func ask(_ flag: Flag) -> Bool {
@@ -91,6 +93,7 @@ import Testing
         Row(.upload, [.equal, .displacesJournals, .staleCompanions], .backUpAndWrite(.history)),
         Row(.upload, [.emptyPartial], .saveBeside(.emptyPartial)),
         Row(.upload, [.emptyPartial, .forced], .write),
+        Row(.upload, [.echo], .stay), Row(.absent, [.echo], .stay),
         Row(.upload, [.git], .backUpAndWrite(.git)), Row(.ancestor, [.git], .backUpAndWrite(.git)),
         Row(.thisAttempt, [.git], .write), Row(.absent, [.git], .write),
         Row(.upload, [.git, .equal], .adopt),

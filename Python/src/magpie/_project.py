@@ -9,7 +9,6 @@ from typing import Any
 from ._options import Option
 from ._spawner import Spawner
 
-_GPU_OPTIONS = ("gpus", "gpu_memory")
 # Prints the summary of a project. It fails for a bad file, which `client run` then reports.
 _SUMMARY = ("init", "--dry-run", "--output=json")
 
@@ -24,11 +23,12 @@ class Project:
         self.sources = [Path(path).resolve() for path in summary["sources"]]
         #: The data sets in `magpie.toml`.
         self.data: list[str] = summary["options"].get("data", [])
-        #: The options in `magpie.toml` that take one value.
-        self._defaults: dict[str, Option] = {
-            name.replace("-", "_"): values[0] if values else True
+        #: The options in `magpie.toml` that take one value and apply to workers, each with the
+        #: other options that outrank it.
+        self._defaults: dict[str, tuple[Option, list[str]]] = {
+            name: (values[0] if values else True, summary["executor"][name])
             for name, values in summary["options"].items()
-            if name not in ("data", "resource", "volume")
+            if name in summary.get("executor", ())
         }
 
     @classmethod
@@ -42,9 +42,13 @@ class Project:
         return cls(program, summary) if summary.get("exists") else None
 
     def with_defaults(self, options: Mapping[str, Option]) -> dict[str, Option]:
-        """Adds the options in `magpie.toml`; `gpus` and `gpu_memory` replace each other."""
-        replaced = _GPU_OPTIONS if any(name in options for name in _GPU_OPTIONS) else ()
-        kept = {name: value for name, value in self._defaults.items() if name not in replaced}
+        """Adds the options in `magpie.toml` that no given one outranks."""
+        given = {name.replace("_", "-") for name in options}
+        kept = {
+            name.replace("-", "_"): value
+            for name, (value, rivals) in self._defaults.items()
+            if given.isdisjoint(rivals)
+        }
         return {**kept, **options}
 
     def excluded(self, spawner: Spawner) -> set[str]:

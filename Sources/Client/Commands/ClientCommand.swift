@@ -2,6 +2,7 @@ import APIClient
 import ArgumentParser
 import Console
 import ControlAPI
+import FileTrees
 import Glibc
 import JobRuntime
 import Model
@@ -74,6 +75,11 @@ struct ClientCommand: AsyncParsableCommand {
         if let code = JobProgram.run(CommandLine.arguments) { Glibc.exit(code) }
         if CommandLine.arguments.dropFirst() == [SSHBridge.argument] {
             Glibc.exit((try? await SSHBridge.run()) == nil ? 1 : 0)
+        }
+        if CommandLine.arguments.dropFirst() == [EditReceiver.argument],
+            CommandLine.arguments[0] == TaskClient.program
+        {
+            Glibc.exit(EditReceiver(into: TaskFiles.directory).run())
         }
         RecordedDownloads.expireIfDue()
         if let (tool, words) = SlurmTool.called(by: CommandLine.arguments) {

@@ -122,7 +122,8 @@ extension SpecView {
                 + "--array, only those combinations run, counted from 1.",
             apiHelp: "Lists of values as NAME=VALUES, for an array without entries. Member 1 has "
                 + "every first value, and the last list varies fastest. A member's value replaces "
-                + "{NAME} in the command and the variables, and is in the variable NAME."),
+                + "{NAME} in the command and the variables, and is in the variable NAME."
+        ).only([]),
     ]
 
     /// Validates the `grid` option, and parses it into its parameter combinations.

@@ -48,11 +48,13 @@ package struct ContainerView: Hashable, Sendable {
         TaskOption(
             "entrypoint", .init("entrypoint", value: "program"),
             view: \.container.entrypoint, spec: \.options.entrypoint, type: .entrypoint,
-            help: "Override the image's entrypoint. An empty value removes it."),
+            help: "Override the image's entrypoint. An empty value removes it."
+        ).only(.commands),
         TaskOption(
             "stop_signal", .init("stop-signal", value: "signal"),
             view: \.container.stopSignal, spec: \.options.stopSignal, type: .signal,
-            help: "Signal that stops the task, by name or number (default: the image's, or TERM)."),
+            help: "Signal that stops the task, by name or number (default: the image's, or TERM)."
+        ).only(.commands),
         TaskOption(
             "network", .init("network", value: "mode"),
             view: \.container.network, spec: \.options.network,
@@ -80,7 +82,8 @@ package struct ContainerView: Hashable, Sendable {
         TaskOption(
             "cap_add", .init("cap-add", value: "capability"),
             view: \.container.capAdd, spec: \.options.capabilitiesAdded, type: .capabilities,
-            help: "Add a Linux capability, such as NET_RAW, or ALL. The node must allow it."),
+            help: "Add a Linux capability, such as NET_RAW, or ALL. The node must allow it."
+        ).reachingOutside,
         TaskOption(
             "ulimits", .init("ulimit", value: "limit"),
             view: \.container.ulimits, spec: \.options.ulimits, type: .ulimits,
@@ -88,11 +91,13 @@ package struct ContainerView: Hashable, Sendable {
         TaskOption(
             "shm_size", .init("shm-size", value: "size"),
             view: \.container.shmSize, spec: \.options.shmSizeBytes, type: .size(atLeast: 4 << 10),
-            help: "Size of /dev/shm (default: as much as the task's memory)."),
+            help: "Size of /dev/shm (default: as much as the task's memory)."
+        ).retriable,
         TaskOption(
             "disk", .init("disk", value: "size"),
             view: \.container.disk, spec: \.options.diskBytes, type: .size(atLeast: 1 << 20),
-            help: "Limit the data written to the root file system (default: no limit)."),
+            help: "Limit the data written to the root file system (default: no limit)."
+        ).retriable,
         TaskOption(
             "best_effort", .init("best-effort"),
             view: \.container.bestEffort, spec: \.options.isBestEffort, type: .flag,
@@ -102,7 +107,8 @@ package struct ContainerView: Hashable, Sendable {
             view: \.container.withClient, spec: \.options.hasClient, type: .flag,
             help:
                 "Give the task the client, with which it can submit and manage tasks as you, with "
-                + "the role user."),
+                + "the role user."
+        ).reachingOutside,
     ]
 }
 

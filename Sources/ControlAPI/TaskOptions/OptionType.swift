@@ -12,6 +12,8 @@ struct OptionType<JSON, Value>: Sendable where JSON: Codable & Sendable {
     var flagNote = ""
     /// Appended to the option's text in the OpenAPI document.
     var apiNote = ""
+    /// Whether the flag can be repeated.
+    var isList = false
     /// Converts the values that were given for the flag: one, several for a list, none for a switch.
     var parse: @Sendable ([String]) throws(InvalidInput) -> JSON
     /// Converts a value to arguments, one list per occurrence of the flag.
@@ -28,7 +30,7 @@ struct OptionType<JSON, Value>: Sendable where JSON: Codable & Sendable {
     ) -> OptionType<JSON, New> {
         OptionType<JSON, New>(
             schema: schema, stricterSchema: stricterSchema, flagNote: flagNote, apiNote: apiNote,
-            parse: parse, format: format,
+            isList: isList, parse: parse, format: format,
             read: { (json) throws(InvalidInput) in try next(try read(json)) },
             show: { back($0).flatMap(show) })
     }
@@ -110,7 +112,7 @@ extension OptionType where JSON == [String] {
                 #""type": "array""#,
                 #""items": {\#(element.requestSchema.joined(separator: ", "))}"#,
             ],
-            flagNote: " Repeatable.", parse: { $0 }, format: { $0.map { [$0] } },
+            flagNote: " Repeatable.", isList: true, parse: { $0 }, format: { $0.map { [$0] } },
             read: { (texts) throws(InvalidInput) in try texts.map(element.read) },
             show: { $0.isEmpty ? nil : $0.compactMap(element.show) })
     }

@@ -6,13 +6,9 @@ package struct RetryChanges: Hashable, Sendable {
     package var view = SpecView(command: [])
 
     /// The accepted JSON keys, spelled as in a task's spec.
-    package static let fieldNames: Set<String> = [
-        "cpus", "memory", "pids", "gpus", "resources", "disk", "shm_size", "constraints",
-        "gpu_memory", "priority",
-        "preemptible", "not_before", "timeout_seconds", "grace_seconds",
-    ]
+    package static let fieldNames = Set(options.map(\.key))
 
-    static let options = TaskOption.all.filter { fieldNames.contains($0.key) }
+    static let options = TaskOption.all.filter { $0.scopes.contains(.retry) }
 
     package init() {}
 

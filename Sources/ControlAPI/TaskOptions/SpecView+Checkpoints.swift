@@ -12,7 +12,8 @@ extension SpecView {
                 + "/work that no ignore rule excludes. Repeatable.",
             apiHelp: "Store this folder of /work regularly and when an attempt ends, and put it "
                 + "back for the next attempt or a retry, on any node. With '.', store all changes "
-                + "to /work that no ignore rule excludes."),
+                + "to /work that no ignore rule excludes."
+        ).only(.commands),
         TaskOption(
             "more_checkpoints", nil, view: \.moreCheckpoints, spec: \.moreCheckpointFolders,
             type: OptionType<[String], [String]>.list(of: .checkpointFolder).requiring(
@@ -28,6 +29,20 @@ extension SpecView {
             help: "Store the changes to the rest of /work too, file by file, for a task in which "
                 + "somebody works."),
         TaskOption(
+            "sync", .init("sync"), view: \.sync, spec: \.syncsEditsLive, type: .flag,
+            help:
+                "Send each edit in the project to the running task while 'run', 'exec' or 'forward' "
+                + "is connected to it, and bring back what the task saves.",
+            apiHelp: "Implies desk, and mounts the client, through which the submitter sends edits."
+        ).only(.project),
+        TaskOption(
+            "checkpoint_outputs", .init("checkpoint-outputs"), view: \.checkpointOutputs,
+            spec: \.checkpointsOutputs, type: .flag,
+            help:
+                "Store the task's other new and changed files with each checkpoint, so that its next "
+                + "attempt or a retry starts with them. Has no effect without a checkpoint folder."
+        ).only(.commands),
+        TaskOption(
             "checkpoint_every_seconds", .init("checkpoint-every", value: "duration"),
             view: \.checkpointEverySeconds, spec: \.checkpointInterval,
             type: .duration(
@@ -35,7 +50,8 @@ extension SpecView {
                     .seconds...CheckpointSpec.intervals.upperBound.seconds,
                 "1 second to 7 days"),
             help: "How often the checkpoint folder is stored, if it has changed (default: 5 "
-                + "minutes)."),
+                + "minutes)."
+        ).only(.commands),
     ]
 
     /// All folders that `--checkpoint` has named.
@@ -48,6 +64,16 @@ extension SpecView {
         guard checkpoint != nil || checkpointFolders.isEmpty else {
             throw InvalidInput(
                 field: "more_checkpoints", "needs a first folder; put one into checkpoint")
+        }
+        let syncConflicts: KeyValuePairs = [
+            "an array, whose members share one folder of yours": spec.array != nil,
+            "--nodes, since each rank has its own files": spec.ranks != nil,
+            "--download, since all that the task saves comes back": files?.download?.isEmpty
+                == false,
+        ]
+        if spec.syncsEdits, let (subject, _) = syncConflicts.first(where: \.value) {
+            throw InvalidInput(
+                field: "sync", "cannot be combined with \(subject); omit one of them")
         }
         guard let folders = spec.checkpoint?.folders else {
             guard checkpointEverySeconds != nil else { return }
@@ -101,6 +127,11 @@ extension TaskSpec {
             if newValue, checkpoint == nil { checkpoint = CheckpointSpec(folders: []) }
             checkpoint?.hasLiveSync = newValue
         }
+    }
+
+    fileprivate var syncsEditsLive: Bool {
+        get { syncsEdits }
+        set { (syncsEdits, hasLiveSync) = (newValue, newValue || hasLiveSync) }
     }
 
     fileprivate var checkpointInterval: Duration? {

@@ -28,6 +28,7 @@ extension SpecView {
         try checkGrid(in: spec)
         try checkData(in: spec)
         try checkCheckpoints(in: spec)
+        if spec.checkpoint?.coversWork != false { spec.checkpointsOutputs = false }
         if spec.array != nil { try SpecView.checkArray(spec) }
         if spec.files == nil,
             spec.software != nil || spec.checkpoint != nil || !spec.data.isEmpty

@@ -69,7 +69,8 @@ extension SpecView {
             help: "Move the sent files that the task deletes to .magpie/replaced, unless you have "
                 + "changed them.",
             apiHelp: "Tells the client that downloads the outputs to remove the inputs that the "
-                + "task has deleted."),
+                + "task has deleted."
+        ).only(.project),
     ]
 
     private static let commit = OptionType<String, String>.text

@@ -9,47 +9,55 @@ extension SpecView {
             help:
                 "Give the task this many GPUs of its node, for its sole use; a100:2 also names their model.",
             apiHelp: "Give the task this many GPUs of its node, for its sole use."
-        ).takingGPUModel,
+        ).retriable.replacing("gpu_memory").takingGPUModel,
         TaskOption(
             "gpu_memory", .init("gpu-memory", value: "size"),
             view: \.gpuMemory, spec: \.resources.gpuMebibytes, type: .gpuPart,
             help: "Give the task this much of one GPU's memory, and share the card with other such "
-                + "tasks."),
+                + "tasks."
+        ).retriable.replacing("gpus"),
         TaskOption(
             "resources", .init("resource", value: "name=count"),
             view: \.resources, spec: \.otherCounts, type: .resourceCounts,
             help: "Reserve a resource that nodes offer with 'daemon start --resource': "
-                + "NAME=COUNT."),
+                + "NAME=COUNT."
+        ).retriable,
         TaskOption(
             "priority", .init("priority", value: "number"),
             view: \.priority, spec: \.priority, type: .priority,
             help: "Start before queued tasks with a lower priority: -1000 to 1000 (default: 0). "
-                + "Only admins and node admins may go above 0."),
+                + "Only admins and node admins may go above 0."
+        ).retriable,
         TaskOption(
             "preemptible", .init("preemptible"), view: \.preemptible, spec: \.isPreemptible,
             type: .flag,
             help: "Allow the task to be stopped for one with a higher priority or a smaller share. "
                 + "It gets its stop signal and grace period, and is queued again without using "
-                + "an attempt."),
+                + "an attempt."
+        ).only([.commands, .retry]),
         TaskOption(
             "not_before", .init("at", value: "time"),
             view: \.notBefore, spec: \.notBefore, type: .startTime,
             help: "Start no earlier than this: a local time such as 22:00 or 2027-01-31T22:00, "
                 + "or a delay such as +90m.",
-            apiHelp: "Start no earlier than this time, given as RFC 3339."),
+            apiHelp: "Start no earlier than this time, given as RFC 3339."
+        ).only(.retry),
         TaskOption(
             "first", .init("first"), view: \.first, spec: \.isFirst, type: .flag,
-            help: "Go ahead of the submitter's other tasks, and of nobody else's."),
+            help: "Go ahead of the submitter's other tasks, and of nobody else's."
+        ).only([]),
         TaskOption(
             "hold", .init("hold"), view: \.hold, spec: \.isHeld, type: .flag,
             help: "Wait until released with 'client update --release'.",
-            apiHelp: "Wait until released through /v1/tasks/{id}/update."),
+            apiHelp: "Wait until released through /v1/tasks/{id}/update."
+        ).only([]),
         TaskOption(
             "notify", .init("notify", value: "events"), view: \.notify, spec: \.notify,
             type: .events,
             help: "Send a message for these events, separated by commas: "
                 + "\(NotifyEvents.names.map(\.key).joined(separator: ", ")), all or none (default: "
-                + "a detached task's failure, its end after a minute, a lost node, and time-90)."),
+                + "a detached task's failure, its end after a minute, a lost node, and time-90)."
+        ).only(.commands),
     ]
 }
 

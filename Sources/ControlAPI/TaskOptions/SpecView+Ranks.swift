@@ -7,11 +7,13 @@ extension SpecView {
         TaskOption(
             "nodes", .init("nodes", value: "count"), view: \.nodes, spec: \.ranks, type: .ranks,
             help: "Run on this many nodes at once, with one rank on each. Resources are per rank. "
-                + "Ranks use the host network, which nodes allow with --allow-host-network."),
+                + "Ranks use the host network, which nodes allow with --allow-host-network."
+        ).only(.commands).replacing("network"),
         TaskOption(
             "launcher", .init("launcher"), view: \.launcher, spec: \.launchesRanks, type: .flag,
             help: "Run the command on rank 0 alone. It starts the other ranks' processes, as "
-                + "mpirun does, and its exit ends them."),
+                + "mpirun does, and its exit ends them."
+        ).only(.commands),
     ]
 
     /// Rejects options that conflict with `--nodes`, before any file is uploaded.

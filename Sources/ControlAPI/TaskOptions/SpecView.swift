@@ -89,6 +89,10 @@ package struct SpecView: Hashable, Sendable {
     package var moreCheckpoints: [String]?
     /// Whether live sync stores changes in all of `/work`, not only in checkpoint folders.
     package var desk: Bool?
+    /// Whether the submitter's client sends its edits to the running task; implies `desk`.
+    package var sync: Bool?
+    /// Whether each checkpoint also has the task's other outputs.
+    package var checkpointOutputs: Bool?
     /// Seconds between two checkpoints.
     package var checkpointEverySeconds: Double?
     /// The installed folders that travel with the task.
@@ -132,7 +136,8 @@ package struct SpecView: Hashable, Sendable {
     static let options: [TaskOption] = [
         TaskOption(
             "name", .init("name", value: "name"), view: \.name, spec: \.name, type: .taskName,
-            help: "Name of the task. Names need not be unique."),
+            help: "Name of the task. Names need not be unique."
+        ).only([]),
         TaskOption(
             "labels", .init("label", short: "l", value: "key=value"),
             view: \.labels, spec: \.labels, type: .labels,
@@ -141,25 +146,30 @@ package struct SpecView: Hashable, Sendable {
             "stdin", .init("stdin", short: "i"), view: \.stdin, spec: \.options.hasInput,
             type: .flag,
             help: "Attach standard input. Disables restarts.",
-            apiHelp: "Accept standard input through /v1/tasks/{id}/attach. Disables restarts."),
+            apiHelp: "Accept standard input through /v1/tasks/{id}/attach. Disables restarts."
+        ).only([]).replacing("restart", "preemptible"),
         TaskOption(
             "terminal", .init("tty", short: "t"),
             view: \.terminal, spec: \.options.terminal, type: .terminal,
             help: "Allocate a terminal. Use with -i for an interactive session.",
-            apiHelp: "Allocate a terminal of this size (default: no terminal)."),
+            apiHelp: "Allocate a terminal of this size (default: no terminal)."
+        ).only([]),
         TaskOption(
             "cpus", .init("cpus", value: "cores"),
             view: \.cpus, spec: \.resources.cpuMillis, type: .cores,
-            help: "Reserve and limit CPU cores (default: reserve 0.1 core, with no limit)."),
+            help: "Reserve and limit CPU cores (default: reserve 0.1 core, with no limit)."
+        ).retriable,
         TaskOption(
             "memory", .init("memory", value: "size"),
             view: \.memory, spec: \.resources.memoryBytes, type: .size(atLeast: 4 << 20),
             help: "Reserve and limit memory (default: reserve 64 MiB, and share the node's "
-                + "unreserved memory)."),
+                + "unreserved memory)."
+        ).retriable,
         TaskOption(
             "pids", .init("pids", value: "count"),
             view: \.pids, spec: \.effectivePids, type: .count(in: 4...4_194_304),
-            help: "Limit processes and threads (default: 4096)."),
+            help: "Limit processes and threads (default: 4096)."
+        ).retriable,
         TaskOption(
             "unnamed_limits", nil, view: \.unnamedLimits, spec: \.unnamedLimits,
             type: .unnamedLimits,
@@ -170,12 +180,14 @@ package struct SpecView: Hashable, Sendable {
             help: "Image to run in: NAME, NAME:TAG or NAME@DIGEST (default: none; the task sees "
                 + "the node's /usr, read-only). See 'client image'.",
             apiHelp: "Image to run in: NAME, NAME:TAG or NAME@DIGEST. It must be in the cluster; "
-                + "a submission does not pull it."),
+                + "a submission does not pull it."
+        ).replacing("rootfs"),
         TaskOption(
             "rootfs", .init("rootfs", value: "path"), view: \.rootfs, spec: \.rootfs,
             type: .directory,
             help: "Use a directory on the node as the root file system. It must be under a path "
-                + "that the node allows with --allow-volume."),
+                + "that the node allows with --allow-volume."
+        ).replacing("image", "entrypoint").reachingOutside,
         TaskOption(
             "environment", .init("env", short: "e", value: "key[=value]"),
             view: \.environment, spec: \.environment, type: .specList(of: .assignment(of: "KEY")),
@@ -187,23 +199,27 @@ package struct SpecView: Hashable, Sendable {
             help: "Working directory in the container (default: in a project, the current folder; "
                 + "otherwise /work if the task has files, or else the image's, or /).",
             apiHelp: "Working directory in the container (default: with at_home, the first of "
-                + "local_paths; otherwise /work if the task has files, or else the image's, or /)."),
+                + "local_paths; otherwise /work if the task has files, or else the image's, or /)."
+        ).only([]),
         TaskOption(
             "volumes", .init("volume", short: "v", value: "mount"),
             view: \.volumes, spec: \.volumes, type: .specList(of: .volume),
             help: "Mount a directory of the node: HOST:CONTAINER[:ro]. HOST must be under a path "
-                + "that the node allows with --allow-volume."),
+                + "that the node allows with --allow-volume."
+        ).reachingOutside,
         TaskOption(
             "restart", .init("restart", value: "policy"),
             view: \.restart, spec: \.restart, type: .restartPolicy,
             help: "Restart policy: never, on-node-loss, on-failure[:N] (at most N restarts) or "
                 + "always (until canceled). Every policy except never reruns the task if its node "
-                + "is lost (default: on-node-loss)."),
+                + "is lost (default: on-node-loss)."
+        ).only(.commands),
         TaskOption(
             "max_attempts", .init("max-attempts", value: "count"),
             view: \.maxAttempts, spec: \.attemptsMax,
             type: .count(in: 1...Quantities.restartsMax).documenting("minimum", 1),
-            help: "Limit the total number of attempts, however they end (default: no limit)."),
+            help: "Limit the total number of attempts, however they end (default: no limit)."
+        ).only(.commands),
         TaskOption(
             "on_partition", .init("on-partition", value: "policy"),
             view: \.onPartition, spec: \.onPartition,
@@ -212,35 +228,41 @@ package struct SpecView: Hashable, Sendable {
                 + "until the node returns or its patience is over; rerun stops the task and runs it "
                 + "elsewhere; wait keeps it running, and starts no other attempt until the node "
                 + "returns or is forgotten (default: pause, or the value of 'daemon start "
-                + "--default-on-partition')."),
+                + "--default-on-partition')."
+        ).only(.commands),
         TaskOption(
             "patience_seconds", .init("patience", value: "duration"),
             view: \.patienceSeconds, spec: \.patience,
             type: .duration(in: 0...TaskSpec.patienceMax.seconds, "0 to 30 days"),
             help: "Wait at most this long for a paused attempt. One that would lose less work "
                 + "than that, and may run again, waits only as long as that work took (default: "
-                + "30 minutes)."),
+                + "30 minutes)."
+        ).only(.commands),
         TaskOption(
             "retain_seconds", .init("retain", value: "duration"),
             view: \.retainSeconds, spec: \.retention,
             type: .duration(in: 0...Quantities.retainSecondsMax, "0 to 10 years")
                 .documenting("minimum", 0),
             help: "Keep the task, its log and its files for this long after it ends (default: "
-                + "7 days, or the value of 'daemon start --retain')."),
+                + "7 days, or the value of 'daemon start --retain')."
+        ).only(.commands),
         TaskOption(
             "timeout_seconds", .init("timeout", value: "duration"),
             view: \.timeoutSeconds, spec: \.timeout,
             type: .duration(in: 0.001...1e9.nextDown, "1 millisecond to 30 years"),
-            help: "Stop and fail an attempt that runs longer than this (default: no limit)."),
+            help: "Stop and fail an attempt that runs longer than this (default: no limit)."
+        ).only([.commands, .retry]),
         TaskOption(
             "grace_seconds", .init("grace", value: "duration"),
             view: \.graceSeconds, spec: \.grace, type: .duration(in: 0...86_400, "0 to 1 day"),
-            help: "Time between the stop signal and SIGKILL (default: 10 seconds)."),
+            help: "Time between the stop signal and SIGKILL (default: 10 seconds)."
+        ).retriable,
         TaskOption(
             "constraints", .init("constraint", value: "label=value"),
             view: \.constraints, spec: \.constraints, type: .specList(of: .assignment(of: "LABEL")),
             help: "Run only on nodes that have this label: LABEL=VALUE. @node=A,B allows only the "
-                + "nodes with these names, and @node!=A,B all others."),
+                + "nodes with these names, and @node!=A,B all others."
+        ).retriable,
         TaskOption(
             "files", nil, view: \.files, spec: \.files, type: .files,
             help: "Give the task a folder /work. 'inputs' is a tree stored with POST /v1/trees; "

@@ -3,8 +3,8 @@ import Model
 /// One option of a task, described once for the HTTP API and the command line.
 ///
 /// It defines the JSON encoding of `SpecView`, the keys that a request may have, validation and
-/// conversion to and from `TaskSpec`, the OpenAPI schema, the flag and help of `client run`, and
-/// the command line that `client status` prints.
+/// conversion to and from `TaskSpec`, the OpenAPI schema, the flag and help of `client run`, the
+/// command line that `client status` prints, and where else the option applies.
 package struct TaskOption: Sendable {
     /// All options, in the order in which `client status` prints them.
     package static let all =
@@ -47,6 +47,17 @@ package struct TaskOption: Sendable {
     /// The command-line arguments that reproduce the option's value in a view.
     package let arguments: @Sendable (SpecView) -> [String]
 
+    /// Whether the flag can be repeated, so that its values add to a project's.
+    package let isList: Bool
+    /// Where the option can be given.
+    package internal(set) var scopes: Scopes
+    /// The keys of the other options whose defaults it outranks.
+    package internal(set) var replaces: [String] = []
+    /// Whether a user must confirm it in a `magpie.toml`, which may have come with a clone.
+    package internal(set) var reachesOutside = false
+    /// Copies the option's value from one view to another.
+    package let copy: @Sendable (SpecView, inout SpecView) -> Void
+
     private let field: any PartialKeyPath<SpecView> & Sendable
     private let schemaMembers: [String]
     private let requestMembers: [String]
@@ -76,6 +87,8 @@ package struct TaskOption: Sendable {
     ) {
         (self.key, self.flag, self.field) = (key, flag, field)
         self.help = help + type.flagNote
+        (isList, scopes) = (type.isList, flag == nil ? [] : [.project, .schedule, .executor])
+        copy = { $1[keyPath: field] = $0[keyPath: field] }
         self.apiHelp = (apiHelp ?? help) + type.apiNote
         (schemaMembers, requestMembers) = (type.schema, type.requestSchema)
         parse = { (values, view) throws(InvalidInput) in
@@ -119,6 +132,13 @@ package struct TaskOption: Sendable {
             preconditionFailure("\(field) has no row in TaskOption.all")
         }
         return option
+    }
+
+    /// Validates values of the flag by themselves.
+    package func check(_ values: [String]) throws(InvalidInput) {
+        var (view, spec) = (SpecView(command: []), TaskSpec(command: []))
+        try parse(values, &view)
+        try read(view, &spec)
     }
 
     /// The option's entry in the `properties` of a JSON schema.

@@ -27,6 +27,7 @@ struct SubmissionRules: Sendable {
             if view.container.network == nil, spec.ranks == nil {
                 notices += Self.setNetwork(of: &spec, on: node)
             }
+            notices += Self.settleOutputs(of: &spec, on: node)
             guard view.onPartition == nil, spec.patience == nil else {
                 return (spec, notices + Self.warnings(aboutPausing: spec, on: node))
             }
@@ -49,6 +50,19 @@ struct SubmissionRules: Sendable {
         }
         spec.options.network = network
         return []
+    }
+
+    private static func settleOutputs(of spec: inout TaskSpec, on node: Node) -> [String] {
+        guard spec.checkpointsOutputs, spec.ranks != nil || !node.isOpen(.release8) else {
+            return []
+        }
+        spec.checkpointsOutputs = false
+        let cause =
+            spec.ranks == nil
+            ? "takes effect once every node is upgraded" : "does not apply to ranks"
+        return [
+            "a new attempt will have only the checkpoint folders: --checkpoint-outputs \(cause)"
+        ]
     }
 
     private static func warnings(aboutPausing spec: TaskSpec, on node: Node) -> [String] {

@@ -51,6 +51,11 @@ package struct JournalFolder: Sendable {
         return file
     }
 
+    /// Keeps downloads out of a destination for as long as the result lives.
+    package func hold(_ root: String, wait: () throws -> Void) rethrows -> AnyObject? {
+        try lock(root, wait: wait)
+    }
+
     /// Removes a journal and its versions; the caller holds its lock.
     func remove(_ file: JournalFile) {
         unlink(file.path)

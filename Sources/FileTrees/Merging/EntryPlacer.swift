@@ -41,7 +41,9 @@ final class EntryPlacer {
         if finder.isResult(entry) {
             try records.comparison?.clearFolder(at: entry.path, for: folder)
         }
-        let facts = EntryFacts(of: incoming, beside: beside, finder)
+        let (facts, conflictCount) = (
+            EntryFacts(of: incoming, beside: beside, finder), result.conflictCount
+        )
         let action = try MergeRule.action(for: facts, mutation: policy.mutation)
         switch (action, facts.status) {
         case (.stay, _): break
@@ -57,7 +59,16 @@ final class EntryPlacer {
                 ? adopt(local, for: incoming)
                 : overwrite(local, facts, with: incoming, because: action.backupCause)
         }
-        if !isPostponed { round?.noteMerged(entry.path, incoming.content) }
+        guard !isPostponed else { return }
+        round?.noteMerged(entry.path, incoming.content)
+        guard let synced = finder.provenance.synced else { return }
+        if facts.isEcho {
+            synced.noteEcho(incoming.version, at: entry.path)
+        } else if action != .stay {
+            let isPlaced = result.conflictCount == conflictCount && action != .backUpResult
+            synced.noteMerged(
+                incoming.version, at: entry.path, placed: isPlaced ? incoming.target.status : nil)
+        }
     }
 
     /// Removes a local file or link that may give way to the folder `entry`; returns whether it did.

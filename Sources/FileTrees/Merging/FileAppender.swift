@@ -23,6 +23,8 @@ package struct FileAppender {
         var appender = FileAppender(
             reader: ItemReader(source), options: options,
             destination: MergeDestination(path, options.scope), history: LocalHistory(options))
+        // The record of `--sync` knows only what the merge itself places.
+        guard options.provenance.synced == nil else { return }
         defer { options.records.origins.save() }
         try manifest.forEachEntry(from: source) {
             extents.append($0)

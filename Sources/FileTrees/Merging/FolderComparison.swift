@@ -51,6 +51,8 @@ package final class FolderComparison {
     private var movedFiles: [UInt64: FileStatus] = [:]
     private var searchedCount = 0
     private var findings = Findings()
+    /// What the folder has exchanged with the task, if that has `--sync`.
+    package var synced: SyncedTree?
 
     /// Creates a comparison of a local folder with the results of one run.
     ///
@@ -167,7 +169,9 @@ package final class FolderComparison {
             guard !isWritten, !origins.isFromStep(after: lineage.task, status),
                 !belongsToStayingFile(path, in: parent)
             else { return [] }
-            let isKnown = wasSent(status) || revived.contains(path) && origins.wasDownloaded(status)
+            let isKnown =
+                wasSent(status) || synced?.wasSent(status, at: path) == true
+                || revived.contains(path) && origins.wasDownloaded(status)
             guard deletes, isKnown, !isSetNeeded(around: path, in: parent),
                 !writers.hold(LocalFile(path.name, in: parent)),
                 let place = try journal.remove(

@@ -26,6 +26,8 @@ struct IncomingEntry {
     var hasher: BlobHasher?
     /// The conflict to report if a local entry of another kind already has this entry's name.
     let obstacle: MergeConflict.Reason
+    /// The entry's mtime in the tree, which the local file may not get.
+    let treeNanoseconds: Int64
     /// The file's content, unless it is larger than `checkedSizeBytesMax`.
     private(set) var bytes: [UInt8]? = []
 
@@ -43,6 +45,19 @@ struct IncomingEntry {
 
     /// The local file that has, or will get, the entry's name.
     var target: LocalFile { LocalFile(name, in: new.folder) }
+
+    var version: FileVersion {
+        FileVersion(new.entry.kind, sizeBytes: new.sizeBytes, modifiedNanoseconds: treeNanoseconds)
+    }
+
+    /// The checksum of a file's content of any size, or of a link's target.
+    var wholeChecksum: UInt64? {
+        if new.entry.kind == .file, let checksum { return checksum }
+        let file = new.isUnwritten ? target : temporary
+        guard var status = file.status else { return nil }
+        status.sizeBytes = new.sizeBytes
+        return file.contentChecksum(being: status)
+    }
 
     /// The entry under its temporary name.
     var temporary: LocalFile {

@@ -98,6 +98,12 @@ struct MergeDestination {
 }
 
 extension MergeScope {
+    /// Whether the entries get their own paths below the folder `top`; both paths are real ones.
+    package func isInPlace(in destination: String, below top: String) -> Bool {
+        localPath(of: subpath, in: destination).split(separator: .slash) == Array(top.utf8).split(
+            separator: .slash) + subpath.names
+    }
+
     /// The local path that an entry below `subpath` gets in a destination.
     package func localPath(of entry: TreePath, in destination: String) -> [UInt8] {
         MergeDestination(destination, self).localPath(below: entry)

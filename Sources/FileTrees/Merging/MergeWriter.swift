@@ -71,6 +71,7 @@ final class MergeWriter {
                 return placer.destination.takeContent()
             }
             try placeCurrent()
+            let nanoseconds = entry.modifiedNanoseconds
             if times.adjust(&entry) { options.observer.note(.backdated) }
             cache?.begin(entry)
             if placer.finder.isResult(entry) { options.records.comparison?.note(entry) }
@@ -85,7 +86,7 @@ final class MergeWriter {
                 options.records.unsynced?.add(name, in: parent.file)
                 folders.push(try folder(for: entry, named: name, in: parent))
             } else {
-                current = try begin(entry, named: name, in: parent)
+                current = try begin(entry, named: name, in: parent, treeNanoseconds: nanoseconds)
             }
             if current == nil { options.round?.noteMerged(entry.path) }
         case .content(let bytes, let extent):
@@ -186,7 +187,7 @@ final class MergeWriter {
     /// Creates the entry under a temporary name; `nil` for a link that is there already, or that
     /// the file system cannot hold.
     private func begin(
-        _ entry: TreeEntry, named name: [UInt8], in parent: OutputFolder
+        _ entry: TreeEntry, named name: [UInt8], in parent: OutputFolder, treeNanoseconds: Int64
     ) throws(FileTreeError) -> IncomingEntry? {
         var (entry, name, parent) = (entry, name, parent)
         var obstacle = MergeConflict.Reason.differentKind
@@ -216,7 +217,8 @@ final class MergeWriter {
         do {
             return IncomingEntry(
                 new: try NewEntry(entry, in: parent, named: .temporary(), mode: mode), name: name,
-                access: access, hasher: hasher, obstacle: obstacle)
+                access: access, hasher: hasher, obstacle: obstacle, treeNanoseconds: treeNanoseconds
+            )
         } catch  where error.code == .noLinks {
             let target = String(decoding: entry.linkTarget, as: UTF8.self)
             options.observer.note(.unlinkable(parent.localPath(of: name), target: target))

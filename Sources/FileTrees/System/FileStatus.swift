@@ -54,6 +54,13 @@ enum FileClock {
         return nanoseconds(time)
     }
 
+    /// The time between ticks too, for ordering what this machine's clients do.
+    static var preciseNow: Int64 {
+        var time = timespec()
+        clock_gettime(CLOCK_REALTIME, &time)
+        return nanoseconds(time)
+    }
+
     /// Guesses the file system's timestamp resolution from one timestamp, erring coarse.
     static func resolution(of timestamp: Int64) -> Int64 {
         if timestamp % second == 0 { return 2 * second }

@@ -10,6 +10,8 @@ package struct CheckpointRemark: Hashable, Sendable {
         case folderIncomplete = "folder_incomplete"
         /// Live sync stored `/work`, but reused the previous copy of the `--checkpoint` folders.
         case folderKept = "folder_kept"
+        /// A checkpoint lacks some of the job's other outputs, or has older versions of them.
+        case outputsLeftOut = "outputs_left_out"
     }
 
     /// What the remark about the checkpoint warns of.
@@ -36,6 +38,8 @@ package struct CheckpointRemark: Hashable, Sendable {
                 + "each save's temporary folder a name of its own, such as tmp-5"
         case .folderKept:
             "the last changes in the folder of --checkpoint were not stored: \(detail)"
+        case .outputsLeftOut:
+            "the checkpoint is whole, but lacks the latest of some other outputs: \(detail)"
         }
     }
 }

@@ -29,6 +29,6 @@ extension TaskSpec {
     /// Whether the task's program is the client, as a Slurm job's supervisor.
     package var isSupervisedJob: Bool { command.first == TaskClient.supervisor }
 
-    /// Whether the container gets the client binary; a job needs it even without a socket.
-    package var needsClientProgram: Bool { options.hasClient || isSupervisedJob }
+    /// Whether the container gets the client binary; a job needs it even without a socket, as do edits.
+    package var needsClientProgram: Bool { options.hasClient || isSupervisedJob || syncsEdits }
 }

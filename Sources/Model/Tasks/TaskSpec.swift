@@ -78,6 +78,10 @@ package struct TaskSpec: Hashable, Sendable {
     package var data: [DataMount] = []
     /// The folders that each attempt passes on to the next; requires `files`.
     package var checkpoint: CheckpointSpec?
+    /// Whether each checkpoint also has the job's other outputs.
+    package var checkpointsOutputs = false
+    /// Whether the submitter's client sends edits to the running task; requires live sync.
+    package var syncsEdits = false
     /// The record's role in an array; `nil` if it is not part of one.
     package var arrayRole: ArrayRole?
     /// Whether a `{}` argument becomes the array member's index, if the array has no entries.
@@ -204,6 +208,8 @@ package struct TaskSpec: Hashable, Sendable {
         .list(
             145, \.watchedFolders, of: .text(max: TaskFiles.pathSizeBytesMax),
             max: watchedFoldersMax),
+        .flag(146, \.syncsEdits),
+        .flag(148, \.checkpointsOutputs),
     ]
 
     /// The default for how long the cluster waits for a paused attempt.

@@ -14,6 +14,8 @@ struct CheckpointFolder: Sendable {
     let startTree: BlobDigest?
     /// Whether release 0.3.0 created the container; that release recorded only checkpoint settings.
     let isFromRelease3: Bool
+    /// Whether the task's other outputs are stored with each checkpoint.
+    private let hasOutputs: Bool
 
     /// The directory of the daemon's checkpoint state files, which the task cannot access.
     var records: String { Self.records(of: work) }
@@ -29,6 +31,7 @@ struct CheckpointFolder: Sendable {
     private var cache: UploadCache { UploadCache(path: "\(records)/cache") }
 
     private static let liveSyncMarker = "desk"
+    private static let outputsMarker = "outputs"
     /// The word in `rollbackFile` that marks the tree as the ranks' merged checkpoint.
     private static let mergedWord = "merged"
 
@@ -51,6 +54,7 @@ struct CheckpointFolder: Sendable {
         else { return nil }
         (self.work, self.scope) = (work, scope)
         (interval, mountPoint) = (.nanoseconds(nanoseconds), settings[2])
+        hasOutputs = words[0] == Self.outputsMarker
         (startTree, isFromRelease3) = (BlobDigest(words[1]), recorded == nil)
     }
 
@@ -72,6 +76,14 @@ struct CheckpointFolder: Sendable {
         }
     }
 
+    /// A view of all of `/work`, as live sync has it; `nil` without `--checkpoint-outputs`.
+    var outputsPart: CheckpointFolder? {
+        guard hasOutputs else { return nil }
+        var part = self
+        part.scope = scope.withLiveSync
+        return part
+    }
+
     /// Whether a path is in the checkpoint's scope; ignore rules are not applied.
     func contains(_ other: TreePath) -> Bool { scope.contains(other) }
 
@@ -81,7 +93,9 @@ struct CheckpointFolder: Sendable {
     // MARK: Before the task runs
 
     /// Records a container's checkpoint folders, once its `/work` is fully set up.
-    static func record(_ spec: CheckpointSpec, in work: WorkFolder, mountPoint: String)
+    static func record(
+        _ spec: CheckpointSpec, hasOutputs: Bool = false, in work: WorkFolder, mountPoint: String
+    )
         throws(RunnerError)
     {
         func write(_ fields: [String], as name: String) throws(RunnerError) {
@@ -90,7 +104,9 @@ struct CheckpointFolder: Sendable {
         }
         try Files.makeDirectory(records(of: work))
         let tree = spec.start.map { "\($0.tree.digest)" } ?? "-"
-        try write([spec.hasLiveSync ? liveSyncMarker : "-", tree] + spec.folders, as: "scope")
+        try write(
+            [spec.hasLiveSync ? liveSyncMarker : hasOutputs ? outputsMarker : "-", tree]
+                + spec.folders, as: "scope")
         try write([spec.folder, "\(spec.interval.nanoseconds)", mountPoint], as: "settings")
         guard let start = spec.start, let folder = CheckpointFolder(in: work),
             let survey = try? folder.survey()

@@ -18,6 +18,7 @@ struct CheckpointPacker: Sendable {
     ///   - version: The folder's surveyed version; `nil` to always pack.
     ///   - previous: The tree that the core knows.
     ///   - mapped: Files that may change without a new timestamp.
+    ///   - outputs: Adds the job's other outputs, once the folder has been read whole.
     ///   - isCanceled: Aborts the read.
     ///   - pack: Overrides how the folder is packed.
     ///   - isWhole: Checks afterwards that the read is consistent.
@@ -25,7 +26,8 @@ struct CheckpointPacker: Sendable {
     /// - Throws: An error for `CheckpointFailure.init(_:in:)`.
     func store(
         _ folder: CheckpointFolder, version: BlobDigest?, previous: BlobDigest?,
-        mapped: Set<TreePath> = [], isCanceled: @escaping () -> Bool = { false },
+        mapped: Set<TreePath> = [], outputs: OutputsPacker? = nil,
+        isCanceled: @escaping () -> Bool = { false },
         pack: ((TreeWriter, PackOptions) throws -> FileTree)? = nil,
         isWhole: () throws -> Bool = { true }
     ) throws -> CheckpointResult? {
@@ -36,14 +38,22 @@ struct CheckpointPacker: Sendable {
             options.sizeBytesMax = sizeBytesMax
             options.progress = { ticket.admit($0, isCanceled: isCanceled) }
             (options.isCanceled, options.uncachedPaths) = (isCanceled, mapped)
-            let tree = try pack?(writer, options) ?? folder.pack(into: writer, options: options)
+            let own = try pack?(writer, options) ?? folder.pack(into: writer, options: options)
             guard try isWhole() else { return nil }
+            let packed = outputs?.add(to: own, into: writer, options, previous: previous)
+            let tree = packed?.tree ?? own
             if let notice = folder.work.removalNotice {
                 throw CheckpointFailure(.noSpace, detail: notice)
             }
             try writer.commit(tree)
-            if let version { folder.remember(tree.digest, as: mapped.isEmpty ? version : nil) }
-            return tree.digest == previous ? .unchanged : .stored(tree)
+            if let version {
+                // No survey has the tree's digest, so outputs that were busy get another turn.
+                folder.remember(
+                    tree.digest,
+                    as: packed?.isCurrent == false ? tree.digest : mapped.isEmpty ? version : nil)
+            }
+            guard tree.digest != previous else { return .unchanged }
+            return packed?.remark.map { .storedWithRemark(tree, $0) } ?? .stored(tree)
         }
     }
 
@@ -66,17 +76,24 @@ struct CheckpointPacker: Sendable {
                 pack: { try part.pack(into: $0, options: $1, end: ending) }) ?? .unchanged
         }
         let survey = end.survey
-        if folder.isStored(survey.version, as: request.previous) { return .unchanged }
+        let outputs = OutputsPacker(ending: folder, self, request, paths)
+        if folder.isStored(survey.version, as: request.previous) {
+            // A program that keeps failing must not push the previous checkpoint out with copies of this one.
+            guard outputs != nil, end.wasStopped else { return .unchanged }
+            return try store(folder, version: nil, previous: request.previous, outputs: outputs)
+                ?? .unchanged
+        }
         guard let file = end.doubtfulFile, survey.finding != .notFolder,
             survey.hasFiles || request.previous != nil
         else {
-            return try store(folder, version: survey.version, previous: request.previous)
+            return try store(
+                folder, version: survey.version, previous: request.previous, outputs: outputs)
                 ?? .unchanged
         }
         if let last = request.previous ?? folder.lastTree { folder.planRollback(to: last) }
         let failure = CheckpointFailure(.interrupted, detail: FileTreeError.quoted("\(file)"))
-        switch try? store(folder, version: nil, previous: request.previous) {
-        case .stored(let tree)?: return .setAside(tree, failure)
+        switch try? store(folder, version: nil, previous: request.previous, outputs: outputs) {
+        case .stored(let tree)?, .storedWithRemark(let tree, _)?: return .setAside(tree, failure)
         case .unchanged?: return .unchanged
         default: throw failure
         }

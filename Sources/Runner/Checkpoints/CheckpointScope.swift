@@ -11,8 +11,9 @@ struct CheckpointScope: Sendable {
     /// whole.
     let wholePaths: [TreePath]
 
-    init(_ spec: CheckpointSpec) throws {
-        try self.init(folders: spec.folders, hasLiveSync: spec.hasLiveSync)
+    /// What a checkpoint restores; its outputs are laid over `/work` as those of live sync are.
+    init(_ spec: CheckpointSpec, hasOutputs: Bool) throws {
+        try self.init(folders: spec.folders, hasLiveSync: spec.hasLiveSync || hasOutputs)
     }
 
     init(folders: [String], hasLiveSync: Bool) throws {
@@ -40,6 +41,8 @@ struct CheckpointScope: Sendable {
         guard !wholePaths.isEmpty, !namedPaths.contains(.root) else { return nil }
         return CheckpointScope(namedPaths: namedPaths, hasLiveSync: false)
     }
+
+    var withLiveSync: CheckpointScope { CheckpointScope(namedPaths: namedPaths, hasLiveSync: true) }
 
     func contains(_ path: TreePath) -> Bool {
         coversWork || wholePaths.contains { $0.contains(path) }

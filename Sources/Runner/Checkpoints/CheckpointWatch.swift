@@ -44,6 +44,8 @@ final class CheckpointWatch: @unchecked Sendable {
     private let journal: FolderJournal?
     /// Watches the folder in place of `activity` if the task uses live sync; otherwise `nil`.
     private let liveSync: LiveSyncWatch?
+    /// Watches and packs the job's other outputs; `nil` without `--checkpoint-outputs`.
+    private let outputs: (watch: OutputsWatch, packer: OutputsPacker)?
     private let isEnded = Atomic(false)
     private let queue = DispatchQueue(label: "magpie.checkpoint")
     /// The pending checkpoint request; this and later properties are accessed only on `queue`.
@@ -61,6 +63,10 @@ final class CheckpointWatch: @unchecked Sendable {
         (self.folder, self.paths, self.packer) = (folder, paths, packer)
         activity = FolderActivity(of: folder, processes: processes)
         liveSync = LiveSyncPacker(folder, packer).map { LiveSyncWatch($0, processes: processes) }
+        outputs = folder.outputsPart.flatMap { LiveSyncPacker($0, packer) }.map {
+            let watch = OutputsWatch(of: $0.folder, processes: processes)
+            return (watch, OutputsPacker($0, packer, watch: watch))
+        }
         journal = PartPacker(folder: folder, blobs: packer.blobs).prepared.flatMap {
             FolderJournal(of: folder, started: $0)
         }
@@ -156,6 +162,7 @@ final class CheckpointWatch: @unchecked Sendable {
             glance()
         } else if paths.program != nil {
             liveSync?.glance(isStopping: true)
+            outputs?.watch.look()
         }
         let rest = min(
             (ContinuousClock.now - start) * Self.pausePerLookTime, Self.pauses.upperBound)
@@ -167,6 +174,7 @@ final class CheckpointWatch: @unchecked Sendable {
 
     private func glance() {
         if let liveSync { liveSync.glance() } else { activity.glance() }
+        outputs?.watch.look()
     }
 
     private func step(for request: Request) -> Step {
@@ -212,7 +220,8 @@ final class CheckpointWatch: @unchecked Sendable {
         guard request.isPart else {
             return try packer.store(
                 folder, version: look.survey.version, previous: request.previous,
-                mapped: look.mapped, isCanceled: isCanceled, isWhole: { try isAsAt(look) })
+                mapped: look.mapped, outputs: outputs?.packer, isCanceled: isCanceled,
+                isWhole: { try isAsAt(look) })
         }
         journal?.flush()
         let part = PartPacker(folder: folder, blobs: packer.blobs)

@@ -27,7 +27,7 @@ struct LiveSyncPacker: Sendable {
         (self.folder, self.packer) = (folder, packer)
     }
 
-    private var namedPaths: [TreePath] { folder.namedPart?.paths ?? [] }
+    var namedPaths: [TreePath] { folder.namedPart?.paths ?? [] }
 
     /// Scans the metadata of the files outside the `--checkpoint` folders; blocks the thread.
     func look(open: Set<TreePath>) throws -> LiveSyncScan {
@@ -89,16 +89,8 @@ struct LiveSyncPacker: Sendable {
     func storeFinal(_ request: CheckpointRequest, _ paths: ContainerPaths) throws
         -> CheckpointResult
     {
-        let stop = folder.stopTime ?? Files.written(paths.endCauseFile)
-        let isKilled = request.occasion == .killed
-        let wasCutShort = isKilled || request.occasion == .failed && stop != nil
-        let look = try self.look(open: wasCutShort ? LiveSyncWriters.recorded(in: folder) : [])
-        var doubts = Doubts(paths: look.open, isFinal: true)
-        if isKilled {
-            let now = WallTime(milliseconds: FolderSurvey.nowNanoseconds / 1_000_000)
-            let unseen = (Files.written(paths.exitFile) ?? now) + (.zero - Self.unseenTime)
-            doubts.paths.formUnion(look.files(changedSince: max(unseen, stop ?? unseen)))
-        }
+        let look = try self.look(open: openAtEnd(request, paths))
+        let doubts = Doubts(paths: doubtsAtEnd(in: look, request, paths), isFinal: true)
         let obstacle = try judgeNamed(request, paths)
         let result = try store(
             after: look, named: obstacle == nil ? [] : nil, previous: request.previous
@@ -106,6 +98,27 @@ struct LiveSyncPacker: Sendable {
         guard let obstacle else { return result ?? .unchanged }
         guard case .stored(let tree)? = result else { return .notStored(obstacle) }
         return .storedWithRemark(tree, CheckpointRemark(.folderKept, detail: obstacle.message))
+    }
+
+    /// The files that an ended program may have left open, since it was cut short.
+    func openAtEnd(_ request: CheckpointRequest, _ paths: ContainerPaths) -> Set<TreePath> {
+        let wasCutShort =
+            request.occasion == .killed || request.occasion == .failed && stop(paths) != nil
+        return wasCutShort ? LiveSyncWriters.recorded(in: folder) : []
+    }
+
+    /// The files that an ended program may have left half-written.
+    func doubtsAtEnd(in look: LiveSyncScan, _ request: CheckpointRequest, _ paths: ContainerPaths)
+        -> Set<TreePath>
+    {
+        guard request.occasion == .killed else { return look.open }
+        let now = WallTime(milliseconds: FolderSurvey.nowNanoseconds / 1_000_000)
+        let unseen = (Files.written(paths.exitFile) ?? now) + (.zero - Self.unseenTime)
+        return look.open.union(look.files(changedSince: max(unseen, stop(paths) ?? unseen)))
+    }
+
+    private func stop(_ paths: ContainerPaths) -> WallTime? {
+        folder.stopTime ?? Files.written(paths.endCauseFile)
     }
 
     /// Checks the final `--checkpoint` folders, and plans a rollback if they are half-written.
@@ -128,7 +141,7 @@ struct LiveSyncPacker: Sendable {
 
     /// The newest live-sync tree in the local blob store; it may be newer than `previous`, the last
     /// tree that the core knows of.
-    private func latestTree(_ previous: BlobDigest?) -> (tree: BlobDigest, reader: TreeReader)? {
+    func latestTree(_ previous: BlobDigest?) -> (tree: BlobDigest, reader: TreeReader)? {
         for case let tree? in [folder.lastTree, previous, folder.startTree] {
             if let reader = try? packer.blobs.reader(of: tree) { return (tree, reader) }
         }
@@ -136,7 +149,7 @@ struct LiveSyncPacker: Sendable {
     }
 
     /// Packs the changes outside the `--checkpoint` folders.
-    private func packLoose(
+    func packLoose(
         without open: Set<TreePath>, into writer: TreeWriter, _ options: PackOptions
     ) throws -> FileListing {
         let cache = UploadCache(path: "\(folder.records)/desk-cache")

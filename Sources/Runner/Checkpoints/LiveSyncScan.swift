@@ -45,6 +45,9 @@ struct LiveSyncScan {
         return open.union(later.open).union(changed).union(new)
     }
 
+    /// The regular files.
+    var files: [TreePath: FileStatus] { entries.filter { $1.kind == .file } }
+
     func hasFile(_ path: TreePath) -> Bool { entries[path]?.kind == .file }
 
     /// The regular files that have changed at or after a time.

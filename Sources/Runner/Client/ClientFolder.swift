@@ -44,9 +44,10 @@ package struct ClientFolder: Sendable {
     ///
     /// - Throws: `ContainerFailure` if the task's root file system cannot run the client.
     func stage(_ plan: ContainerPlan, program: String?) throws -> ContainerPlan {
+        let option = plan.spec.syncsEdits ? "--sync" : "--with-client"
         guard let program, access(program, X_OK) == 0 else {
             throw EarlyEnd(
-                .declined("--with-client needs the program client; install it next to the daemon"))
+                .declined("\(option) needs the program client; install it next to the daemon"))
         }
         try fill(hasSocket: plan.spec.options.hasClient)
         var plan = plan
@@ -59,9 +60,9 @@ package struct ClientFolder: Sendable {
         {
             throw ContainerFailure(
                 code: 126,
-                message: "--with-client: \(problem); use an image that has it, such as Debian's")
+                message: "\(option): \(problem); use an image that has it, such as Debian's")
         }
-        try extendPath(of: &plan)
+        if plan.spec.options.hasClient || plan.spec.isSupervisedJob { try extendPath(of: &plan) }
         return plan
     }
 

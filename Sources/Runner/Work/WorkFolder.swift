@@ -99,7 +99,9 @@ struct WorkFolder: Sendable {
             try Files.write(named.flatMap { $0.bytes + [0] }, to: homePathsFile)
         }
         if let spec = plan.spec.checkpoint, let target = plan.work?.target {
-            try CheckpointFolder.record(spec, in: self, mountPoint: Files.path(target))
+            try CheckpointFolder.record(
+                spec, hasOutputs: plan.spec.checkpointsOutputs, in: self,
+                mountPoint: Files.path(target))
         }
         let record = mountPoints.map { $0.joined(separator: "/") + "\0" }.joined()
         try Files.write(Array(record.utf8), to: mountsFile)

@@ -119,7 +119,7 @@ final class WorkInputs: Sendable {
                 }
             }
             if let spec = plan.spec.checkpoint, let tree = spec.start?.tree.digest {
-                let scope = try CheckpointScope(spec)
+                let scope = try CheckpointScope(spec, hasOutputs: plan.spec.checkpointsOutputs)
                 try write(quotaBytes: quotaBytes, options) { admit in
                     let clauses = try CheckpointUnpacker(scope, into: folder, options: options)
                         .restore(tree, from: blobs, admit: admit)

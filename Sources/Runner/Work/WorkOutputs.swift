@@ -157,6 +157,17 @@ final class WorkOutputs: Sendable {
             (options.cache, options.growthSource) = (cache, blobs.treeSource)
             options.presentBlobs = BlobSet(try cache.blobs().filter(writer.contains))
             options.narrow(to: path, matching: try folder.patterns(of: files))
+            if path.isRoot, files.downloads.isEmpty,
+                CheckpointFolder(in: folder)?.hasLiveSync == true
+            {
+                // The client of `--sync` also applies deletions.
+                options.marks.deleted = try folder.view {
+                    try DeletedInputs(in: $0, changes: $1).paths
+                }
+                options.filter = { [other = options.filter] in
+                    $0 == CheckpointMarks.folder ? .skip : other?($0, $1) ?? .include
+                }
+            }
             let tree = try folder.pack(
                 nil, into: writer, sizeBytesMax: sizeBytesMax, ticket: ticket, options: options)
             if tree.entryCount > 0 { try writer.commit(tree) }

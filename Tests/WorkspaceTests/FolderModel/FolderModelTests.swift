@@ -10,7 +10,7 @@ import Testing
 ///
 /// `MAGPIE_FOLDER_SEEDS=FIRST-LAST` plays other seeds.
 @Suite(.needsCore) struct FolderModelTests {
-    private static let seeds: ClosedRange<UInt64> = {
+    static let seeds: ClosedRange<UInt64> = {
         let text = ProcessInfo.processInfo.environment["MAGPIE_FOLDER_SEEDS"] ?? ""
         let bounds = text.split(separator: "-").compactMap { UInt64($0) }
         return (bounds.first ?? 1)...(bounds.last ?? 200)
@@ -61,7 +61,7 @@ import Testing
         }
     }
 
-    @Test(.slow, arguments: MergeRule.allCases)
+    @Test(.slow, arguments: MergeRule.allCases.filter { $0 != .echo })
     func `a mutation of each rule is caught`(rule: MergeRule) async throws {
         #expect(try await play(1...200, mutation: rule) != nil)
     }

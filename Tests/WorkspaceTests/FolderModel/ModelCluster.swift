@@ -49,6 +49,9 @@ final class ModelCluster: Sendable {
     let blobs = MemoryBlobs()
     let tasks = Mutex<[String: TaskView]>([:])
 
+    /// Snapshots the outputs of each running task.
+    let outputs = Mutex<[String: @Sendable () throws -> TreeView]>([:])
+
     func tree(of files: [String: ModelFile]) throws -> TreeView? {
         var listing = FileListing()
         for (name, file) in files {
@@ -95,7 +98,8 @@ final class ModelCluster: Sendable {
             return .whole(200, try FakeNode.text(AccessView(role: .user, name: "me")))
         }
         if request.path.hasSuffix("/snapshot") {
-            return .whole(200, try FakeNode.text(task.spec?.files?.inputs))
+            return .whole(
+                200, try FakeNode.text(outputs.withLock { $0[id] }?() ?? task.spec?.files?.inputs))
         }
         return .whole(200, try FakeNode.text(task))
     }

@@ -28,6 +28,9 @@ extension ServerError {
             return "put a member's index in place of {}"
         }
         if ReleasedError.unknownField("data").isSaid(by: message) { return "use data sets" }
+        if ReleasedError.unknownField("sync").isSaid(by: message) {
+            return "take edits with --sync"
+        }
         if ReleasedError.unknownField("first").isSaid(by: message) { return "put a task first" }
         if ReleasedError.unknownField("hold").isSaid(by: message) { return "hold a task" }
         if ReleasedError.unknownField("grid").isSaid(by: message) { return "run a grid" }
@@ -48,6 +51,15 @@ extension ServerError {
             if events != "none" {
                 Output.notice("no message will be sent: the node is too old for that")
             }
+            return older
+        }
+        older = spec
+        if older.checkpointOutputs.take() != nil,
+            ReleasedError.unknownField("checkpoint_outputs").isSaid(by: message)
+        {
+            Output.notice(
+                "a new attempt will have only the checkpoint folders: the node is too old for --checkpoint-outputs"
+            )
             return older
         }
         older = spec

@@ -24,6 +24,8 @@ package final class InputForwarder: @unchecked Sendable {
     private let connection: Connection
     private let sendsInput: Bool
     private let terminal: Terminal?
+    /// Returns the next bytes, or none at the end; it may block.
+    private let nextChunk: @Sendable () -> [UInt8]
     private let lock = NSLock()
     private let source = DispatchQueue(label: "magpie.input")
     /// The ID of the open exec session, and the connection to the only node that knows that ID.
@@ -36,7 +38,11 @@ package final class InputForwarder: @unchecked Sendable {
     private static let pause: Duration = .milliseconds(100)
 
     /// Creates a forwarder; with a terminal, it forwards resizes too.
-    package init(connection: Connection, sendsInput: Bool, terminal: Terminal?) {
+    package init(
+        connection: Connection, sendsInput: Bool, terminal: Terminal?,
+        from nextChunk: (@Sendable () -> [UInt8])? = nil
+    ) {
+        self.nextChunk = nextChunk ?? { InputForwarder.chunk(of: 0) }
         self.connection = connection
         self.sendsInput = sendsInput
         self.terminal = terminal
@@ -69,6 +75,12 @@ package final class InputForwarder: @unchecked Sendable {
             return self.tasks
         }
         for task in tasks { task.cancel() }
+    }
+
+    /// Stops forwarding, and waits until the source is no longer read.
+    func finish() async {
+        end()
+        for task in lock.withLock({ tasks }) { await task.value }
     }
 
     // MARK: The session
@@ -167,7 +179,7 @@ package final class InputForwarder: @unchecked Sendable {
     /// Reads the next input, on a thread that may block.
     private func read() async {
         let bytes = await withCheckedContinuation { continuation in
-            source.async { continuation.resume(returning: InputForwarder.chunk(of: 0)) }
+            source.async { [nextChunk] in continuation.resume(returning: nextChunk()) }
         }
         lock.withLock { pending.read(bytes) }
     }

@@ -252,8 +252,10 @@ struct Comparison {
 }
 
 extension SpecView {
-    /// The abbreviated Git commit hash, with a `+` if there were uncommitted changes.
+    /// The abbreviated Git commit hash, with a `+` if there were uncommitted changes, and a mark for `--sync`.
     var commitText: String? {
-        localCommit.map { $0.prefix(12) + (localChanges == true ? "+" : "") }
+        let commit = localCommit.map { String($0.prefix(12)) + (localChanges == true ? "+" : "") }
+        return sync == true
+            ? [commit, "(synced)"].compactMap { $0 }.joined(separator: " ") : commit
     }
 }

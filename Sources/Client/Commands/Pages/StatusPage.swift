@@ -296,6 +296,11 @@ struct StatusPage {
             [
                 ("Commit", task.spec?.localCommit.map { "\($0.prefix(12)), \(changes)" }),
                 ("Files sent", files.inputs.map(UsageText.size)),
+                (
+                    "Edits",
+                    task.spec?.sync == true
+                        ? "sent while it runs, so its code may differ from the submission" : nil
+                ),
             ] + (task.spec?.data ?? []).map { ("Data set", Shell.quoted($0)) }
         let variables = (task.spec?.localVariables ?? []).map(Shell.quoted)
         return sent + softwareFields + [("Variables", variables.joined(separator: " "))] + fields

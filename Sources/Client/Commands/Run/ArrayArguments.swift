@@ -64,7 +64,7 @@ struct ArrayArguments: ParsableArguments {
             (eachLine.map { [$0] } ?? []).typed("--each-line") + (null ? ["-0"] : [])
         let lists = grid.map(GridValues.init)
         request.spec.grid = lists.map(\.setting).nonEmpty
-        request.gridNotices = lists.compactMap(\.notice)
+        request.notices += lists.compactMap(\.notice)
         let product = try RunRequest.reading("--grid", request.spec) {
             (spec) throws(InvalidInput) in try spec.checkedGrid()
         }

@@ -13,6 +13,8 @@ struct FileArguments: ParsableArguments {
     var here = false
     @Flag(help: "Ignore the magpie.toml in or above the current folder; see 'client init'.")
     var noProject = false
+    @Option(help: ArgumentHelp("Leave this key of magpie.toml out. Repeatable.", valueName: "key"))
+    var noDefault: [String] = []
     @Option(
         help: ArgumentHelp(
             "Send a file or folder to /work, under its own path or as DEST. Repeatable.",
@@ -60,6 +62,14 @@ struct FileArguments: ParsableArguments {
     var clearCache = false
     @Option(for: \.checkpoint) var checkpoint: [String]
     @Option(for: \.checkpointEverySeconds) var checkpointEvery: String?
+    @Flag(for: \.checkpointOutputs) var checkpointOutputs: Bool
+
+    /// The project around the current folder, without the keys of `--no-default`.
+    func project() throws -> Project? {
+        var project = try Project.find()
+        try project?.leaveOut(noDefault)
+        return project
+    }
 
     func read(into request: inout RunRequest, in project: Project?) throws {
         let switches: KeyValuePairs = [
@@ -70,7 +80,7 @@ struct FileArguments: ParsableArguments {
         request.typedOptions +=
             download.typed("--download") + with.typed("--with") + checkpoint.typed("--checkpoint")
         let download = download.map { project?.place(of: $0, isPattern: true) ?? $0 }
-        request.typedOptions += homePath.typed("--home-path")
+        request.typedOptions += homePath.typed("--home-path") + noDefault.typed("--no-default")
         request.files.homePaths = homePath.map {
             $0.isAbsolutePath ? $0 : LocalPath($0).destination
         }
@@ -98,5 +108,6 @@ struct FileArguments: ParsableArguments {
         try request.spec.set(\.checkpoint, from: checkpoint.first)
         try request.spec.set(\.moreCheckpoints, from: Array(checkpoint.dropFirst()))
         try request.spec.set(\.checkpointEverySeconds, from: checkpointEvery)
+        try request.spec.set(\.checkpointOutputs, from: checkpointOutputs)
     }
 }

@@ -26,7 +26,8 @@ struct RunCommand: SubmittingCommand {
 
             In a project or with --here, the Python or R environment that the command resolves into \
             goes along, and so do your locale and time zone. With --publish or --tty, saved files \
-            also come back while the task runs, and its next attempt starts with them. --with and \
+            also come back while the task runs, and its next attempt starts with them. With --sync, \
+            your edits also reach the running task. --with and \
             --with-env send other installed folders. They are sent once, and nothing is installed \
             on the nodes.
 
@@ -56,7 +57,8 @@ struct RunCommand: SubmittingCommand {
               client run -d --name build --cpus 2 --memory 1G make -j2
               client run -d --at 22:00 ./backup.sh
               client run -it --image alpine sh
-              client run -p 8888 jupyter lab
+              client run --sync -p 8888 jupyter lab
+              client run -d --sync --name dev --gpus 1 sleep infinity
               client run --nodes 4 --gpus 2 torchrun train.py
               client run --nodes 3 --cpus 8 --launcher mpirun ./solver
               client run --array 1-1000 ./sim.sh
@@ -82,6 +84,7 @@ struct RunCommand: SubmittingCommand {
     var dryRun = false
     @Flag(help: "Bring new and changed files, open ones too, while the task runs.")
     var follow = false
+    @Flag(for: \.sync) var sync: Bool
     @Option(
         help: ArgumentHelp(
             "Bring each member's files to its own folder in this one, named by its values.",
@@ -144,7 +147,9 @@ struct RunCommand: SubmittingCommand {
                 + Shell.quoted(first)
             throw ClientFailure(run: "\(option.message)\(option.advice == nil ? usual : "")")
         }
-        var request = try sharedRequest()
+        let scope: TaskOption.Scopes =
+            LocalUser.current.variables["MAGPIE_EXECUTOR"] == nil ? .project : .executor
+        var request = try sharedRequest(for: scope) { try $0.set(\.sync, from: sync) }
         (request.isDetached, request.ports, request.idFile) = (detach, publish, idFile)
         (request.files.follows, request.files.apart) = (follow, apart)
         let returning = (follow ? ["--follow"] : []) + (apart.map { [$0] } ?? []).typed("--apart")
@@ -157,6 +162,7 @@ struct RunCommand: SubmittingCommand {
         try array.read(into: &request)
         request.parents = try dependencies.parents(
             uploads: files.uploadFrom, in: request.files.project)
+        request.settleDefaults(for: scope)
         return request
     }
 }

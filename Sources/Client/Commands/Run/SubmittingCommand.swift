@@ -19,7 +19,10 @@ protocol SubmittingCommand: AsyncParsableCommand {
 }
 
 extension SubmittingCommand {
-    func sharedRequest() throws -> RunRequest {
+    /// Reads the options, then the command's `own`, and then the project's defaults in a scope.
+    func sharedRequest(
+        for scope: TaskOption.Scopes, own: (inout SpecView) throws -> Void = { _ in }
+    ) throws -> RunRequest {
         TypedCommand.note(command: command)
         var request = RunRequest(command: command.withoutSeparator)
         (request.pull, request.ack) = (pull, ack)
@@ -28,10 +31,11 @@ extension SubmittingCommand {
         try placement.read(into: &request.spec)
         try lifetime.read(into: &request.spec)
         try container.read(into: &request.spec)
-        let project = files.noProject ? nil : try Project.find()
+        try own(&request.spec)
+        let project = files.noProject ? nil : try files.project()
         request.typedOptions = task.typedOptions
         try files.read(into: &request, in: project)
-        if let project { try request.apply(project) }
+        if let project { try request.apply(project, for: scope) }
         return request
     }
 }

@@ -100,7 +100,8 @@ struct ScheduleAddCommand: SubmittingCommand {
         guard !command.withoutSeparator.isEmpty || task.image != nil else {
             throw Self.misuse("specify a command")
         }
-        var run = try sharedRequest()
+        var run = try sharedRequest(for: .schedule)
+        run.settleDefaults(for: .schedule)
         run.files.noDelete = true
         if run.files.here, run.spec.command.contains(where: { $0.contains(">>") }) {
             Output.notice(

@@ -2,7 +2,9 @@ import APIClient
 import ArgumentParser
 import Console
 import ControlAPI
+import Glibc
 import Submission
+import Workspace
 
 /// `client exec`: runs another program in a running task's container.
 struct ExecCommand: AsyncParsableCommand {
@@ -15,6 +17,9 @@ struct ExecCommand: AsyncParsableCommand {
             finishes, or the daemon on the task's node stops. Options must come before the task \
             ID. A name that could mean several tasks is refused. In a task with --nodes, the \
             command runs in rank 0 unless --rank names another.
+
+            For a task of 'client run --sync', your edits are sent first, and while the command \
+            runs. What the task has changed comes back when the command ends.
 
             Example:
               client exec -it 3f9a sh
@@ -57,8 +62,34 @@ struct ExecCommand: AsyncParsableCommand {
         let node = try await common.connection.pinned()
         let terminal = tty ? try Terminal(isRead: stdin, command: "exec") : nil
         let (task, request) = try request()
-        try await node.exec(
-            request.completed(hasTerminal: tty), in: task, rank: rank.number, terminal)
+        let id = try await node.onlyTask(task)
+        func exec() async throws -> Int32 {
+            do {
+                try await node.exec(
+                    request.completed(hasTerminal: tty), in: task, resolvedAs: id,
+                    rank: rank.number, terminal)
+            } catch let exit as ClientExit {
+                return exit.code
+            }
+            return 0
+        }
+        guard let edits = EditSync(of: id, node) else {
+            if isatty(2) != 0, let view = try? await node.task(id), view.state == .running {
+                Output.notice(EditNotices.line(onUnsynced: view))
+            }
+            throw ClientExit(try await exec())
+        }
+        try await edits.send()
+        let code = try await edits.follow(during: exec)
+        do {
+            try await edits.fetch()
+        } catch {
+            Output.notice(
+                "the task's files did not all come back: \(ClientFailure(error).message); the next 'client exec' or 'client cp' brings them"
+            )
+            throw ClientExit(code == 0 ? 125 : code)
+        }
+        throw ClientExit(code)
     }
 
     private func request() throws -> (task: String, ExecRequest) {

@@ -3,6 +3,7 @@ import ArgumentParser
 import Console
 import ControlAPI
 import Submission
+import Workspace
 
 /// `client forward`: carries TCP connections from this machine's loopback to a task's.
 struct ForwardCommand: AsyncParsableCommand {
@@ -15,7 +16,7 @@ struct ForwardCommand: AsyncParsableCommand {
 
             Connections wait while the task is queued. If the task moves to another node, new \
             connections go there. In a task with --nodes they go to rank 0 unless --rank names \
-            another.
+            another. For a task of 'client run --sync', edits and results go both ways meanwhile.
 
             Examples:
               client forward train 6006
@@ -51,7 +52,11 @@ struct ForwardCommand: AsyncParsableCommand {
             let reason = task.shownWait.map { " (\($0.reason))" } ?? ""
             Output.notice("the task is not running yet\(reason); connections will wait")
         }
-        let ended = try await forwarder.follow(task, isNew: false)
+        func forward() async throws -> TaskView { try await forwarder.follow(task, isNew: false) }
+        let ended =
+            if let edits = EditSync(of: task.id, node) {
+                try await edits.follow(during: forward)
+            } else { try await forward() }
         await forwarder.finish()
         Output.notice("task \(ended.id) has ended (\(ended.state))")
     }

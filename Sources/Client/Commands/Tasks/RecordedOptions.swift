@@ -37,7 +37,7 @@ struct RecordedOptions: ParsableArguments {
     /// Repeats the choice of files in the current folder, with the project's settings of today.
     private func request(for spec: SpecView) throws -> RunRequest {
         let wasInProject = spec.atHome == true || spec.resultFolder != spec.localFolder
-        let project = wasInProject ? try Project.find() : nil
+        let project = wasInProject ? try files.project() : nil
         guard !wasInProject || project?.top == spec.resultFolder else {
             throw CurrentFiles.refusal(
                 "the task's folder is no longer part of the project \(Shell.quoted(spec.resultFolder ?? ""))"

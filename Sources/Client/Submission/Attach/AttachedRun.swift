@@ -31,7 +31,9 @@ struct AttachedRun {
         var whole = task
         whole.spec = task.spec ?? submission.request.spec
         let follower = submission.follows ? files.follower(of: whole) : nil
+        let edits = EditSync(of: task.id, connection.following([task]))
         let following = Task { [task] in
+            await edits?.follow()
             await liveSync?.follow(task.id)
             await follower?.follow()
         }

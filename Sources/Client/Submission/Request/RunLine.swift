@@ -75,7 +75,7 @@ package struct RunLine {
     /// Reconstructs the file options of a task whose client did not record them.
     private static func fileArguments(of spec: SpecView) -> [String] {
         var words = (spec.moreCheckpoints ?? []).flatMap { ["--checkpoint", $0] }
-        let isHere = spec.delete == true || spec.localPaths != nil
+        let isHere = spec.delete == true || spec.sync == true || spec.localPaths != nil
         if isHere { words.append("--here") }
         if var files = spec.files {
             if isHere { files.inputs = nil }

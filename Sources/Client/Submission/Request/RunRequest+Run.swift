@@ -66,7 +66,7 @@ extension RunRequest {
 
     /// Whether files come back while the task runs.
     var hasLiveSync: Bool {
-        files.here && !isDetached && !isArray && spec.nodes == nil
+        spec.sync != true && files.here && !isDetached && !isArray && spec.nodes == nil
             && (spec.terminal != nil || !ports.isEmpty)
     }
 

@@ -25,8 +25,9 @@ package struct RunRequest {
     package var jobID: String?
     /// A notice to print once the request has been validated.
     package var advice: String?
-    /// Notices about the values of `--grid`.
-    package var gridNotices: [String] = []
+    /// Notices about the values of `--grid`, and about defaults that do not apply.
+    package var notices: [String] = []
+    var defaults = ProjectDefaults()
     /// The text of a job's batch script.
     package var script: String?
     /// Whether `run` detaches, tags output lines, and prints array members' output in index order.
@@ -41,16 +42,6 @@ package struct RunRequest {
 
     /// Creates a request with default options.
     package init(command: [String]) { spec = SpecView(command: command) }
-
-    /// Applies a project's defaults for the options that the command line does not set.
-    package mutating func apply(_ project: Project) throws {
-        try project.apply(to: &spec, &files)
-        let listed = try Self.reading(project.path, project.file.variables) {
-            (words) throws(InvalidInput) in
-            try EnvironmentVariables.taken(from: words)
-        }
-        spec.environment = ((listed ?? []) + (spec.environment ?? [])).nonEmpty
-    }
 
     /// The spec, validated locally by the node's rules, before any file is read.
     package func checkedSpec() throws -> SpecView {
@@ -74,6 +65,8 @@ package struct RunRequest {
         }
         _ = try Self.reading("--ack", ack, Quantities.ack)
         try Self.check(spec)
+        // An older node would refuse the key.
+        if spec.checkpoint == nil { spec.checkpointOutputs = nil }
         spec.dependencies = parents.nonEmpty
         return spec
     }
@@ -92,7 +85,7 @@ package struct RunRequest {
         let use = PlaceholderUse(command: spec.command, isProject: files.project != nil)
         Output.notice(use.hint(for: spec, hasEntries: list != nil, isJob: isJob))
         Output.notice(advice)
-        notices(about: spec).forEach(Output.notice)
+        warnings(about: spec).forEach(Output.notice)
         try await connection.open()
         if files.follows {
             do { try await Follower.check(api) } catch let failure as ClientFailure {
@@ -144,7 +137,7 @@ package struct RunRequest {
         var files = files
         files.clearsCache = false
         let plan = try await RunPlan(checked, files)
-        (notices(about: checked) + plan.notices).forEach(Output.notice)
+        (warnings(about: checked) + plan.notices).forEach(Output.notice)
         Output.lines(try plan.lines(own: spec.environment ?? []))
         plan.warnings { _ in false }.forEach(Output.notice)
     }
@@ -166,10 +159,10 @@ package struct RunRequest {
     private var isJob: Bool { jobID != nil }
 
     /// Warnings about `--grid` values and hidden GPUs.
-    private func notices(about spec: SpecView) -> [String] {
+    private func warnings(about spec: SpecView) -> [String] {
         let count = LimitKind.gpus.amount(in: (try? spec.spec())?.resources ?? .zero)
         let gpus = GPUSelection(count: Int(count), isSet: isJob)
-        return gridNotices + [gpus.notice(for: spec, script: script)].compactMap { $0 }
+        return self.notices + [gpus.notice(for: spec, script: script)].compactMap { $0 }
     }
 
     private static func check(_ spec: SpecView) throws {

@@ -28,16 +28,7 @@ package struct DataDownload {
                 "'data get' writes to a folder; to print a file, run: client run --data \(name):set "
                     + "cat \(Shell.quoted("set/\(path.isRoot ? "FILE" : "\(path)")"))")
         }
-        let found = try await api.dataSets(named: name).filter { view in
-            version.map { view.tree.digest?.hasPrefix("sha256:\($0)") == true } ?? view.isCurrent
-        }
-        guard let view = found.first, found.count == 1 || version == nil else {
-            let label = DataMount(name: name, version: version, path: "").label
-            throw ClientFailure(
-                found.isEmpty
-                    ? "there is no data set \(label); see: client data list"
-                    : "several versions start with \(label); give more digits")
-        }
+        let view = try await find()
         let (reader, destination) = (PartReader(api), given ?? (path.isRoot ? name : "."))
         reader.interruption.begin()
         let bar = ProgressBar("downloading", totalBytes: path.isRoot ? view.tree.sizeBytes : nil)
@@ -95,6 +86,20 @@ package struct DataDownload {
             throw ClientFailure(
                 "no reachable node has the data set \(name); start the nodes that are down")
         }
+    }
+
+    private func find() async throws -> DataView {
+        let found = try await api.dataSets(named: name).filter { view in
+            version.map { view.tree.digest?.hasPrefix("sha256:\($0)") == true } ?? view.isCurrent
+        }
+        guard let view = found.first, found.count == 1 || version == nil else {
+            let label = DataMount(name: name, version: version, path: "").label
+            throw ClientFailure(
+                found.isEmpty
+                    ? "there is no data set \(label); see: client data list"
+                    : "several versions start with \(label); give more digits")
+        }
+        return view
     }
 
     private static func merge(

@@ -232,6 +232,7 @@ package final class Download: @unchecked Sendable {
                 }
             }
             let isWhole = try part.files.map { try write(part, $0, marks) } ?? false
+            try applySyncedDeletions(of: part, marks)
             destination.rounds?.end(part)
             return isWhole
         }
@@ -259,6 +260,27 @@ package final class Download: @unchecked Sendable {
         let isCopied = !selection.omitsGit && local.untouchedCount == untouchedCount
         if !isCopied, task.results?.isAwaited == true || task.array != nil { local.noteLeftOut() }
         return isCopied
+    }
+
+    /// Applies what a task of `--sync` has deleted, if the part has all that it has left.
+    private func applySyncedDeletions(of part: ResultPart, _ marks: OutputMarks) throws {
+        let isStored =
+            part.hasExited && part.unstored == nil && part.loss == nil && !part.isCheckpoint
+            && !part.isExcerpt
+        guard request.path.isEmpty, isStored || part.takenAfter != nil,
+            let top = local.syncRecord?.folder.top,
+            let tree = local.synced(part, hasEnded: hasEnded(part))
+        else { return }
+        let opened = try part.files.map(reader.open)
+        let listing = try opened.map { try FileListing($0.tree.digest, from: $1) } ?? FileListing()
+        // The comparison applies the inputs that an ended task has deleted.
+        destination.comparison?.comparison?.synced = tree
+        let deleted = try opened.flatMap {
+            isStored ? nil : try CheckpointMarks(in: $0, from: $1).deleted
+        }
+        try local.syncedDeletions.apply(
+            tree.conclude(listing, deleted: deleted ?? []), in: tree, of: task, local.journal,
+            top: top)
     }
 
     private func selection(of part: ResultPart, _ manifest: TreeManifest, _ source: BlobDownloader)
@@ -315,6 +337,11 @@ package final class Download: @unchecked Sendable {
         options.provenance.hasChangedGit =
             !destination.isHomePath && history.hasChangedGit(part, selection, marks)
         options.provenance.sent = history.sent
+        if let top = local.syncRecord?.folder.top,
+            options.scope.isInPlace(in: local.user.real(path), below: top)
+        {
+            options.provenance.synced = local.synced(part, hasEnded: hasEnded(part))
+        }
         if destination.isHomePath { options.policy.wasSentInPlace = { _ in true } }
         options.provenance.isPartial = part.unstored.map { $0.error == nil } ?? false
         Output.notice(part.notice)

@@ -17,6 +17,9 @@ final class LocalMerge {
     let origins: FileOrigins
     let journal: ChangeJournal
     let lineage: Lineage
+    /// The task's record, if it has `--sync` and the destination is its folder.
+    let syncRecord: SyncRecord?
+    var syncedDeletions = SyncedDeletions()
     /// Whether the destination is the new name of the copy, as decided before any file was written.
     let isRenaming: Bool
     /// Tells a merge in progress to stop.
@@ -87,6 +90,10 @@ final class LocalMerge {
         }
         header.command =
             executor.map(String.init) ?? user.variables["MAGPIE_EXECUTOR"] ?? header.command
+        syncRecord =
+            task.spec?.sync == true
+            ? SyncRecords()?.record(of: task.id).flatMap { $0.folder.top == header.top ? $0 : nil }
+            : nil
         review = ReplacementReview(of: task, in: header.root, origins)
         journal = ChangeJournal(in: user.journals, header, resumes: resumes)
         journal.note = { [weak self] in self?.add($0, canRepeat: false) }
@@ -107,7 +114,12 @@ final class LocalMerge {
                     guard let due = deadline, due < .now else { return }
                     deadline = nil
                     user.say("client: waiting for another download into this folder")
-                }, body)
+                }
+            ) {
+                syncRecord?.refresh()
+                defer { try? syncRecord?.save() }
+                return try body()
+            }
         }
     }
 
@@ -163,11 +175,22 @@ final class LocalMerge {
             }
             add(note, canRepeat: hasEnded || selection.subpath.isRoot)
         }
-        if hasEnded {
+        if hasEnded, syncRecord == nil {
             searchEdit(in: selection.subpath.isRoot ? destination : ".")
             options.policy.editNanoseconds = edit?.nanoseconds
         }
         return options
+    }
+
+    /// A part's tree, as it relates to the edits that the task was sent.
+    func synced(_ part: ResultPart, hasEnded: Bool) -> SyncedTree? {
+        // A checkpoint may be of any age, and another command's snapshot is at most this old.
+        let usual = part.isCheckpoint ? 0 : hasEnded ? .max : SyncedTree.now - 10_000_000_000
+        return part.isInputs
+            ? nil
+            : syncRecord.map {
+                SyncedTree($0, attempt: part.attempt, takenAfter: part.takenAfter ?? usual)
+            }
     }
 
     func noteOmittedGit(isInput: Bool) {
@@ -195,7 +218,7 @@ final class LocalMerge {
         if let command = gitCommand.take() {
             lines.append("client: skipped the task's .git; to copy it, run: \(command)")
         }
-        lines += backups.take().map { "client: \($0)" }
+        lines += (backups.take() + syncedDeletions.take()).map { "client: \($0)" }
         if let names = dangling.text {
             let links = dangling.count == 1 ? "a link came" : "links came"
             lines.append(

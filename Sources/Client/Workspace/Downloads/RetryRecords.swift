@@ -17,6 +17,7 @@ package struct RetryRecords {
     package func add(_ retry: String, of task: TaskView, hasOwnFiles: Bool = false) {
         if !hasOwnFiles { HomeRecords(LocalUser.current.variables)?.copy(of: task, for: retry) }
         guard let folder, let id = TaskID(retry) else { return }
+        if !hasOwnFiles, task.spec?.sync == true { SyncRecords()?.copy(task.id, for: id) }
         try? Files.makeDirectory(folder)
         for name in Files.names(in: folder).dropLast(Self.countMax - 1) {
             Files.remove("\(folder)/\(name)")
@@ -68,6 +69,9 @@ extension Lineage {
         resumed = task.spec?.checkpointFolders.compactMap { try? TreePath($0) }.nonEmpty.map {
             (earlier, $0)
         }
+        hasResumedOutputs =
+            task.spec?.checkpointOutputs == true
+            && task.attempts.contains { $0.began?.checkpoint != nil }
         if let id = task.schedule, let time = WallTime(api: task.submitted) {
             schedule = (id, time.milliseconds &* 1_000_000)
         }

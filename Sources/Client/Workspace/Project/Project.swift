@@ -105,8 +105,15 @@ package struct Project: Sendable {
             + (word.hasSuffix("/") ? "/" : "")
     }
 
-    /// Applies the project's defaults to a request; the command line overrides them.
-    package func apply(to spec: inout SpecView, _ files: inout FileOptions) throws {
+    /// Leaves keys of `magpie.toml` out.
+    package mutating func leaveOut(_ keys: [String]) throws {
+        for key in keys { try file.remove(key) }
+    }
+
+    /// Applies the project's defaults in a scope to a request, and returns the task options among them.
+    package func apply(
+        to spec: inout SpecView, _ files: inout FileOptions, for scope: TaskOption.Scopes
+    ) throws -> [TaskOption] {
         if let paths = unconfirmedPaths.nonEmpty {
             throw ClientFailure(
                 run:
@@ -120,15 +127,18 @@ package struct Project: Sendable {
                     "--download: a project's .git never comes back; let the task write a patch or a bundle"
             )
         }
-        try preview(&spec, &files)
+        return try preview(&spec, &files, for: scope)
     }
 
     /// Applies the project's defaults for a dry run, without confirming paths outside the project.
-    package func preview(_ spec: inout SpecView, _ files: inout FileOptions) throws {
+    @discardableResult
+    package func preview(
+        _ spec: inout SpecView, _ files: inout FileOptions, for scope: TaskOption.Scopes = .project
+    ) throws -> [TaskOption] {
         (files.here, files.project) = (true, self)
         let data = try DataPaths.resolve(
             spec.data ?? [], listed: file.options["data"] ?? [], in: self)
-        try file.fill(&spec)
+        let defaults = try file.fill(&spec, for: scope)
         spec.data = data.nonEmpty
         if folder != top, spec.workdir == nil { spec.workdir = place(of: ".") }
         // `{}` is not expanded in arguments with spaces, so if the project's path has any, rewrite
@@ -139,11 +149,21 @@ package struct Project: Sendable {
                     ? $0.replacing(top + "/", with: TaskFiles.directory + "/") : $0
             }
         }
+        if files.download.isEmpty, spec.sync != true, scope != .executor {
+            files.download = file.options["download"] ?? []
+        }
+        if !files.withEnv, !files.withoutEnv {
+            (files.withEnv, files.withoutEnv) = (
+                file.options["with-env"] != nil, file.options["without-env"] != nil
+            )
+        }
+        if file.options["no-cache"] != nil { files.noCache = true }
         files.with += file.installed
         files.homePaths += file.homePaths
         let taken = try files.sources(in: folder).map(\.destination)
         files.upload += file.uploads.filter { !taken.contains($0.destination) }
             .map { "\($0.path):\(TaskFiles.directory)/\($0.destination)" }
+        return defaults
     }
 
     // MARK: Confirmations
@@ -151,8 +171,8 @@ package struct Project: Sendable {
     /// The paths outside the project that `magpie.toml` lists, but the user has not yet approved.
     package var unconfirmedPaths: [String] {
         let shared = file.homePaths.filter { !file.personalPaths.contains($0) }
-        let local = (file.paths + shared).map { LocalPath($0).destination }
-        let paths = local.filter { !$0.lies(in: top) } + (file.options["volume"] ?? [])
+        let local = (file.paths + file.variableFiles + shared).map { LocalPath($0).destination }
+        let paths = local.filter { !$0.lies(in: top) } + file.outsideOptions
         let known = paths.isEmpty ? [] : Memo.confirmations.lines
         return paths.filter { !known.contains(key(for: $0)) }
     }

@@ -1,3 +1,4 @@
+import APIClient
 import Console
 import ControlAPI
 import FileTrees
@@ -10,10 +11,12 @@ package struct ProjectFile: Sendable {
     /// The file's name.
     package static let name = "magpie.toml"
 
-    /// The values of the task options by name, in command-line syntax.
+    /// The values of the task options, and of the client's own, by name and in command-line syntax.
     package private(set) var options: [String: [String]] = [:]
     /// The items of `env`: `NAME` or `NAME=VALUE`.
     package private(set) var variables: [String] = []
+    /// The absolute paths of the files in `env-file`.
+    package private(set) var variableFiles: [String] = []
     /// The absolute paths of the installed folders in the `with` key of `magpie.toml`.
     private(set) var installed: [String] = []
     private(set) var uploads: [PackSource] = []
@@ -26,13 +29,22 @@ package struct ProjectFile: Sendable {
     /// The real paths in the home about which the client no longer asks or warns.
     private var declined: [String] = []
 
-    private static let singles = [
-        "cpus", "memory", "gpus", "pids", "disk", "shm-size", "image", "network", "best-effort",
-        "delete", "gpu-memory",
-    ]
-    private static let lists = [
-        "resource", "volume", "env", "with", "upload", "data", "home-path", "no-home-path",
-    ]
+    /// How many values a key takes.
+    private enum Form { case flag, single, list }
+
+    /// All keys: the client's own options, and the task options that a project may have.
+    private static let forms: [String: Form] = TaskOption.all.reduce(into: [
+        "with": .list, "upload": .list, "download": .list, "home-path": .list,
+        "no-home-path": .list,
+        "env-file": .list, "follow": .flag, "with-env": .flag, "without-env": .flag,
+        "no-cache": .flag,
+        "pull": .single, "max-parallel": .single, "max-failures": .single,
+    ]) { forms, option in
+        guard let key = option.projectKey else { return }
+        forms[key] =
+            option.flag?.valueName == nil
+            ? .flag : option.isList || key == "checkpoint" ? .list : .single
+    }
     private static let sizeBytesMax = 256 << 10
 
     init() {}
@@ -41,10 +53,18 @@ package struct ProjectFile: Sendable {
     init(at path: String, in top: String) throws {
         do {
             guard LocalPath(path).type == S_IFREG else { throw TextFile.Failure.notText }
-            for entry in try TOMLReader.entries(
+            let entries = try TOMLReader.entries(
                 in: TextFile(path: path, sizeBytesMax: Self.sizeBytesMax))
-            {
-                try add(entry, in: top)
+            for entry in entries { try add(entry, in: top) }
+            do throws(InvalidInput) {
+                var trial = SpecView(command: ["true"])
+                try fill(&trial, for: .project)
+                _ = try trial.spec()
+            } catch {
+                let key = TaskOption.all.first { $0.key == error.field }?.flag?.name
+                let entry = entries.last { Self.key(of: $0) == key } ?? entries.last
+                throw TOMLReader.Failure(
+                    line: entry?.line ?? 1, cause: "\(entry.map(Self.key) ?? ""): \(error.cause)")
             }
         } catch let failure as TOMLReader.Failure {
             throw ClientFailure("\(path), line \(failure.line): \(failure.cause)", code: 125)
@@ -60,45 +80,104 @@ package struct ProjectFile: Sendable {
         declined += file.declined
     }
 
+    /// Leaves a key out, as `--no-default` does.
+    mutating func remove(_ written: String) throws {
+        let key = written.replacing("_", with: "-")
+        guard Self.forms[key] != nil else {
+            throw ClientFailure(run: "--no-default: \(Self.refusal(of: written))")
+        }
+        options[key] = nil
+        switch key {
+        case "env": variables = []
+        case "env-file": variableFiles = []
+        case "with": installed = []
+        case "upload": uploads = []
+        case "home-path": homePaths = []
+        case "delete": deletes = false
+        default: break
+        }
+    }
+
     /// The absolute paths of the installed folders and uploads that are sent besides the project.
     package var paths: [String] { installed + uploads.map(\.path) }
+
+    /// What the task options give a task outside the project, as the user is asked to confirm it.
+    var outsideOptions: [String] {
+        TaskOption.all.filter(\.reachesOutside).compactMap(\.projectKey).flatMap {
+            key -> [String] in
+            guard let values = options[key] else { return [] }
+            return key == "volume"
+                ? values : values.map { "--\(key) \($0)" }.nonEmpty ?? ["--\(key)"]
+        }
+    }
 
     /// Whether the user has said that an absolute path stays at home.
     func keepsHome(_ path: String) -> Bool {
         !declined.isEmpty && declined.contains(where: LocalPath(path).destination.lies)
     }
 
-    func fill(_ spec: inout SpecView) throws {
+    /// Adds the defaults of a scope that the spec does not outrank, and returns those options.
+    @discardableResult
+    func fill(_ spec: inout SpecView, for scope: TaskOption.Scopes) throws(InvalidInput)
+        -> [TaskOption]
+    {
         let given = spec
-        for (key, values) in options {
-            guard let option = Self.option(key),
-                Self.lists.contains(key) || option.arguments(given).isEmpty,
-                key != "image" || given.rootfs == nil, key != "network" || given.nodes == nil,
-                key != "gpus" || given.gpuMemory == nil, key != "gpu-memory" || !given.namesGPUs
-            else { continue }
-            try option.parse(values, &spec)
+        let replaced =
+            TaskOption.all.filter { !$0.arguments(given).isEmpty }.flatMap(\.replaces)
+            + (given.namesGPUs ? ["gpu_memory"] : [])
+        var taken: [TaskOption] = []
+        for option in TaskOption.all
+        where option.scopes.contains(scope) && !replaced.contains(option.key) {
+            guard let key = option.projectKey, let values = options[key] else { continue }
+            // Without a checkpoint, the settings of one mean nothing.
+            guard !key.hasPrefix("checkpoint-") || spec.checkpoint != nil else { continue }
+            let own = option.arguments(given).filter { $0 != "--\(key)" }
+            if option.isList {
+                let subjects = own.map { Self.subject(of: $0, in: key) }
+                try option.parse(
+                    values.filter { !subjects.contains(Self.subject(of: $0, in: key)) } + own, &spec
+                )
+            } else if option.arguments(given).isEmpty {
+                try option.parse(values, &spec)
+                if key == "checkpoint" { spec.moreCheckpoints = Array(values.dropFirst()).nonEmpty }
+            } else {
+                continue
+            }
+            taken.append(option)
         }
-        func merged(_ all: [String]?, _ own: [String]?, by key: (String) -> String?) -> [String]? {
-            ((all ?? []).filter { own?.map(key).contains(key($0)) != true } + (own ?? [])).nonEmpty
-        }
-        spec.resources = merged(spec.resources, given.resources) { $0.keyAndValue?.key }
-        spec.volumes = merged(spec.volumes, given.volumes) { try? Quantities.volume($0).target }
+        return taken
+    }
+
+    /// What an item of a list is about; one on the command line replaces a default with the same subject.
+    private static func subject(of item: String, in key: String) -> String {
+        key == "volume"
+            ? (try? Quantities.volume(item).target) ?? item
+            : String(item.prefix { !"=:".contains($0) })
+    }
+
+    private static func key(of entry: TOMLReader.Entry) -> String {
+        let written = entry.path.joined(separator: ".").replacing("_", with: "-")
+        let singular = String(written.dropLast())
+        return forms[written] == nil && written.hasSuffix("s") && forms[singular] == .list
+            ? singular : written
+    }
+
+    private static func refusal(of key: String) -> String {
+        TaskOption.all.contains { $0.flag?.name == key && $0.projectKey == nil }
+            ? "'\(key)' is for a single command; give it to 'client run' as --\(key)"
+            : "unknown key '\(key)'; expected \(forms.keys.sorted().joined(separator: ", "))"
     }
 
     private mutating func add(_ entry: TOMLReader.Entry, in top: String) throws {
-        let written = entry.path.joined(separator: ".")
-        let key =
-            ["volumes": "volume", "resources": "resource"][written]
-            ?? written.replacing("_", with: "-")
-        guard let values = entry.values, (Self.singles + Self.lists).contains(key) else {
+        let key = Self.key(of: entry)
+        guard let values = entry.values, let form = Self.forms[key] else {
             throw TOMLReader.Failure(
                 line: entry.line,
                 cause: entry.values == nil
                     ? #"this file has no tables; write lines such as cpus = 2 and env = ["A=1"]"#
-                    : "unknown key '\(written)'; expected \((Self.singles + Self.lists).joined(separator: ", "))"
-            )
+                    : Self.refusal(of: entry.path.joined(separator: ".")))
         }
-        guard Self.lists.contains(key) || values.count == 1 && options[key] == nil else {
+        guard form == .list || values.count == 1 && options[key] == nil else {
             throw TOMLReader.Failure(line: entry.line, cause: "\(key) takes one value")
         }
         for value in values {
@@ -120,6 +199,7 @@ package struct ProjectFile: Sendable {
         switch key {
         case "with": installed.append(try SoftwareChoice.named(path, in: top))
         case "upload": uploads.append(try UploadSource.parse(path, in: top))
+        case "env-file": variableFiles.append(LocalPath(path, in: top).path)
         case "env":
             guard Grid.isName(text.keyAndValue?.key ?? text) else {
                 throw InvalidInput("expected NAME or NAME=VALUE")
@@ -127,21 +207,32 @@ package struct ProjectFile: Sendable {
             variables.append(text)
         case "home-path": homePaths.append(HomePathFinder.joining(path, to: top))
         case "no-home-path": declined.append(LocalPath(path, in: top).destination)
-        case "best-effort", "delete":
+        case _ where Self.forms[key] == .flag:
             guard let isOn = Bool(text.lowercased()) else {
                 throw InvalidInput("expected true or false")
             }
             if key == "delete" { deletes = isOn } else { options[key] = isOn ? [] : nil }
         default:
+            try Self.check(text, as: key)
             options[key, default: []].append(text)
-            var trial = SpecView(command: ["true"])
-            try fill(&trial)
-            _ = try trial.spec()
         }
     }
 
-    private static func option(_ key: String) -> TaskOption? {
-        TaskOption.all.first { $0.flag?.name == key }
+    private static func check(_ text: String, as key: String) throws {
+        switch key {
+        case "pull" where PullPolicy(rawValue: text) == nil:
+            throw InvalidInput(
+                "expected \(PullPolicy.allCases.map(\.rawValue).joined(separator: " or "))")
+        case "max-parallel" where Int(text) == nil, "max-failures" where Int(text) == nil:
+            throw InvalidInput("expected a whole number")
+        case "checkpoint" where text.lies(in: "~"):
+            throw InvalidInput(
+                "name a folder in the project; give one in your home to 'client run'")
+        case "timeout" where UInt32(text) != nil:
+            throw InvalidInput("add a unit, as in \"\(text)m\" or \"\(text)s\"")
+        case "download": _ = try DownloadGlobs([text])
+        default: try TaskOption.all.first { $0.projectKey == key }?.check([text])
+        }
     }
 }
 

@@ -12,6 +12,8 @@ package struct ProjectSetup {
         /// Whether `magpie.toml` exists.
         let exists: Bool
         let options: [String: [String]]
+        /// For each option with one value that Python's executor takes, the options that outrank its default.
+        let executor: [String: [String]]
         /// The absolute paths of extra uploads, and of the project's excluded files.
         let sources, excluded: [String]
     }
@@ -38,6 +40,8 @@ package struct ProjectSetup {
 
             # Files that a task deletes go here too, to .magpie/replaced. `client undo` brings them back.
             delete = true
+            # A job that resumes from --checkpoint also has the other files that it had written.
+            checkpoint-outputs = true
             # Tasks may connect to other machines, if the nodes allow that.
             \(line(#"network = "outbound""#, if: !workers.isEmpty && workers.allSatisfy { $0.outbound == true }))
             # Tasks also run on nodes that cannot enforce their limits.
@@ -47,6 +51,8 @@ package struct ProjectSetup {
             # memory = "4G"
             # gpus = 1
             # gpu-memory = "8G"  # in place of gpus
+            # timeout = "4h"
+            # checkpoint = "ckpt"
             # image = "python:3.12"
             # env = ["HF_TOKEN", "MODE=batch"]
             # home-path = ["~/blastdb"]
@@ -97,13 +103,24 @@ package struct ProjectSetup {
         _ = try TreePacker.measure(uploads.sources)
         return Summary(
             folder: project.top, exists: !isNew, options: project.file.options,
+            executor: Self.executorKeys,
             sources: project.file.paths,
             excluded: uploads.exclusions.keys.sorted().map { "\(project.top)/\($0)" })
+    }
+
+    private static var executorKeys: [String: [String]] {
+        TaskOption.all.reduce(into: [:]) { keys, option in
+            guard option.scopes.contains(.executor), !option.isList, let key = option.projectKey
+            else { return }
+            keys[key] = TaskOption.all.filter { $0.replaces.contains(option.key) }.compactMap(
+                \.flag?.name)
+        }
     }
 
     private func plan() async throws -> RunPlan {
         var (spec, files) = (SpecView(command: []), FileOptions())
         try project.preview(&spec, &files)
+        spec.sync = nil
         spec.environment = project.file.variables.map { "\($0)=" }
         return try await RunPlan(spec, files)
     }

@@ -44,6 +44,8 @@ package struct ResultPart: Sendable {
     var isRound = false
     /// Whether the files are those that were sent to the task.
     var isInputs = false
+    /// The Unix time in nanoseconds at which a snapshot was asked for.
+    var takenAfter: Int64?
 
     /// Identifies the part across retries: its rank, its chunk's first array index, or else 0.
     var writerKey: Int { share.flatMap { Int($0.indices.prefix(while: \.isNumber)) } ?? 0 }

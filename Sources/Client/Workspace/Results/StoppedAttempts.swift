@@ -56,7 +56,8 @@ package struct StoppedAttempts: Sendable {
 
     /// Lists what the outputs lack, oldest first; empty if nothing is missing.
     package func findings() async -> [Finding] {
-        guard let checkpoint = task.checkpoint else { return [] }
+        guard var checkpoint = task.checkpoint else { return [] }
+        if task.spec?.checkpointOutputs == true { checkpoint.folders = [CheckpointSpec.wholeWork] }
         let deadline = ContinuousClock.now + waitMax
         let current = task.allOutputs.compactMap(\.files)
         var findings = checkpoint.coversWork ? [] : losses
@@ -66,7 +67,7 @@ package struct StoppedAttempts: Sendable {
             guard !trees.isEmpty else { continue }
             let subject = "what attempt \(attempt.attempt) wrote outside the checkpoint"
             do {
-                let names = try await onThread {
+                let names = try await onThread { [checkpoint] in
                     try missingFiles(of: trees, in: current, checkpoint, until: deadline)
                 }
                 guard !names.isEmpty else { continue }
@@ -90,7 +91,9 @@ package struct StoppedAttempts: Sendable {
     ///
     /// That checkpoint lacks their last changes.
     func unfinished() async -> [Finding] {
-        guard task.spec?.desk == true, path.isRoot else { return [] }
+        guard task.spec?.desk == true || task.spec?.checkpointOutputs == true, path.isRoot else {
+            return []
+        }
         var findings: [Finding] = []
         for case let checkpoint? in [task.previousCheckpoint, task.checkpoint] {
             // Skip the last attempt: the outputs have its final files.

@@ -67,6 +67,14 @@ package struct FileOptions {
             throw ClientFailure(
                 run: "--delete cannot be combined with --no-delete; omit one of them")
         }
+        guard spec.sync != true || here && !follows && LocalUser.current.journals != nil else {
+            throw ClientFailure(
+                run: !here
+                    ? "--sync sends the edits in a project's folder; see 'client init', or add --here"
+                    : follows
+                        ? "--sync cannot be combined with --follow, since it brings files back itself; omit one of them"
+                        : "--sync works neither inside a task nor without HOME")
+        }
         guard here || spec.delete != true else {
             throw ClientFailure(run: "--delete applies to the folder that --here sends; add --here")
         }

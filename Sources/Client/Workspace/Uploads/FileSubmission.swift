@@ -93,6 +93,13 @@ package struct FileSubmission {
                 "cannot write to ~/.local/state/magpie, so a later 'client cp' will not bring files to your home"
             )
         }
+        if plain.spec.sync == true, let id = plain.id,
+            let folder = plan.syncedFolder(for: plain.spec)
+        {
+            try await reporting(code: 125) {
+                try await onThread { try SyncRecords()?.begin(id, of: folder) }
+            }
+        }
         let top = files.here ? LocalPath(files.top).resolved : nil
         async let checkout = onThread { top.flatMap(Self.checkout) }
         repeat {

@@ -142,6 +142,16 @@ package struct UploadPlan: Sendable {
         }
     }
 
+    /// The part of the sent folder whose edits `--sync` sends; `nil` if no folder is sent whole.
+    func syncedFolder(for spec: SpecView) -> SyncedFolder? {
+        guard let source = sources.first, source.usesIgnoreRules, let real = LocalPath(top).resolved
+        else { return nil }
+        let others = sources.dropFirst().map(\.destination).filter { !inPlaceTest($0) }
+        return SyncedFolder(
+            source, at: real,
+            without: others + spec.checkpointFolders.compactMap { try? TreePath($0) })
+    }
+
     /// Whether the folder that receives the results is also the one sent as `/work`.
     var mirrorsFolder: Bool {
         let folder = LocalPath(top).resolved

@@ -16,6 +16,8 @@ package struct Lineage {
     package var parentNanoseconds: Int64?
     /// The tasks that this one resumes, and the checkpoint folders: all that it has seen of their files.
     package var resumed: (tasks: [String], folders: [TreePath])?
+    /// Whether the checkpoint also had their other outputs.
+    package var hasResumedOutputs = false
 
     package init(author: String) { self.author = author }
 

@@ -99,6 +99,7 @@ package enum BackupCause: Hashable, Sendable {
 package struct Backup: Hashable, Sendable {
     /// The download's folder in `.magpie/replaced`.
     package let folder: String
+    /// Why the version is not in the journal's store.
     package var cause = BackupCause.history
 }
 

@@ -1,9 +1,14 @@
 /// How a tree is merged into a user's folder.
 package struct MergeOptions {
+    /// Which entries go where.
     package var scope = MergeScope()
+    /// How the tree came about.
     package var provenance = Provenance()
+    /// What may be replaced.
     package var policy = MergePolicy()
+    /// Where the merge looks up and notes what it wrote.
     package var records = MergeRecords()
+    /// Who hears of progress, conflicts and backups.
     package var observer = MergeObserver()
     /// Set if the task still runs, so that a later merge may take these files back.
     package var round: MergeRound?
@@ -55,6 +60,8 @@ package struct Provenance {
     package var hasChangedGit = false
     /// The task's inputs; needed only for the run of a schedule.
     package var sent: SentFiles?
+    /// What the folder has exchanged with the task, if that has `--sync`.
+    package var synced: SyncedTree?
 }
 
 /// What a merge may do in the user's folder, and what it must spare.

@@ -6,6 +6,9 @@ final class EntryFacts: MergeFacts {
     let work: TaskWork
     let followsDatabase: Bool
 
+    private(set) lazy var isEcho =
+        finder.provenance.synced?.isEcho(
+            incoming.version, at: path, checksum: self.incoming.wholeChecksum) ?? false
     private(set) lazy var isSetInUse = set.map(finder.isInUse) ?? false
     private(set) lazy var staleCompanions =
         set.map { finder.staleCompanions(in: $0, of: path) } ?? []

@@ -43,6 +43,13 @@ final class FactFinder {
         let repeated = work == .input ? work : .repeated
         guard let status else { return (Standing(.absent), isCarried(entry) ? repeated : work) }
         let local = standing(of: status)
+        if let synced = provenance.synced {
+            let known = synced.standing(of: status, at: entry.path, isForced: local.isForced)
+            if synced.hasCome(incoming.version, at: entry.path) {
+                return (known ?? local, repeated)
+            }
+            if let known { return (known, work) }
+        }
         func coming(from origin: Standing.Origin) -> Standing {
             // Renaming a folder leaves the ctime of its files.
             Standing(
@@ -50,7 +57,8 @@ final class FactFinder {
                 isProtected: local.isProtected || origins.wasSent(status, apartFrom: entry.path),
                 isForced: local.isForced)
         }
-        if local.origin == .ancestor, let (tasks, folders) = provenance.lineage.resumed,
+        if local.origin == .ancestor, !provenance.lineage.hasResumedOutputs,
+            let (tasks, folders) = provenance.lineage.resumed,
             !folders.contains(where: { $0.contains(entry.path) }),
             origins.wasDownloaded(status, from: tasks)
         {

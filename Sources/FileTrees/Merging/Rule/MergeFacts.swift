@@ -65,6 +65,8 @@ protocol MergeFacts {
 
     // MARK: Costly facts
 
+    /// Whether the task's version is one that `--sync` has sent, or that the user has had before an edit.
+    var isEcho: Bool { get }
     /// Whether both versions have the same content.
     func isEqual() throws(FileTreeError) -> Bool
     /// Whether the file or one of its companions, such as a journal, is locked or has changed.

@@ -4,7 +4,8 @@ import Model
 ///
 /// Each case names a rule, and as a mutation makes that rule give a wrong action. Decision 121 lists them.
 package enum MergeRule: MutationSwitch {
-    case current, notWritten, absent, sibling, superseded, changed, known, other, git, diverged
+    case current, notWritten, absent, sibling, superseded, changed, known, other, git, diverged,
+        echo
 
     /// What a task may do to a local file, going by that file's history alone.
     enum Claim {
@@ -42,6 +43,7 @@ package enum MergeRule: MutationSwitch {
     static func action(for facts: some MergeFacts, mutation: MergeRule? = nil)
         throws(FileTreeError) -> Action
     {
+        if facts.isEcho, !mutation.isOn(.echo) { return .stay }
         if facts.followsDatabase { return .saveBeside(.setInUse) }
         let isWritten = facts.work == .written
         let claim = claim(on: facts.local, isWritten: isWritten, mutation: mutation)

@@ -36,6 +36,16 @@ enum FileTreesDecoders {
             try JournalEntry(from: &reader).encode(into: &writer)
             return writer.bytes
         },
+        ByteDecoder("FileTrees.EditMessage", .settled) { bytes in
+            _ = EditReply.all(in: bytes)
+            return try Array(EditMessage(bytes[...]).framed.dropFirst(8))
+        },
+        ByteDecoder("FileTrees.SyncEntry", .settled) { bytes in
+            var (reader, folder, writer) = (ByteReader(bytes), ByteReader(bytes), ByteWriter())
+            _ = try? SyncedFolder(from: &folder)
+            try SyncEntry(from: &reader).encode(into: &writer)
+            return writer.bytes
+        },
         ByteDecoder("FileTrees.IgnoreFile", .unwritten) { bytes in
             let lines = (IgnoreFile.lines(ofText: bytes) ?? []).map { $0[...] }
             let names = bytes.prefix(256).split { $0 == .slash || $0 == .newline }

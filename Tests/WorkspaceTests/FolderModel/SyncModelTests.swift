@@ -1,0 +1,46 @@
+import FileTrees
+import Foundation
+import Model
+import TestSupport
+import Testing
+
+@testable import ClientFixtures
+
+/// Random days with `--sync`: no version is lost, and after `exec` both sides agree or a line has named the file.
+///
+/// `MAGPIE_FOLDER_SEEDS=FIRST-LAST` plays other seeds.
+@Suite(.needsCore) struct SyncModelTests {
+    private static let seeds = FolderModelTests.seeds
+
+    /// Plays the seeds in turn, and describes the first that breaks an invariant.
+    private func play(_ seeds: some Sequence<UInt64>, mutation: MergeRule? = nil) async throws
+        -> String?
+    {
+        let cluster = ModelCluster()
+        var failure: String?
+        try await FakeNode.run { request, _ in
+            try cluster.answer(request)
+        } _: { _, connection in
+            for seed in seeds where failure == nil {
+                let day = try SyncDay(seed: seed, mutation: mutation, cluster, connection)
+                do {
+                    try await day.play()
+                } catch let broken as FolderChecker.Violation {
+                    failure = "seed \(seed): \(broken.text)\n\(day.story)"
+                }
+            }
+        }
+        return failure
+    }
+
+    @Test(arguments: Array(stride(from: seeds.lowerBound, through: seeds.upperBound, by: 50)))
+    func `no sequence of edits on both sides loses a version`(first: UInt64) async throws {
+        if let failure = try await play(first...min(first + 49, Self.seeds.upperBound)) {
+            Issue.record("\(failure)")
+        }
+    }
+
+    @Test(.slow) func `a mutation of the rule for returning edits is caught`() async throws {
+        #expect(try await play(1...200, mutation: .echo) != nil)
+    }
+}
