@@ -79,6 +79,7 @@ struct ExecCommand: AsyncParsableCommand {
             }
             throw ClientExit(try await exec())
         }
+        try await awaitStart(of: id, node)
         try await edits.send()
         let code = try await edits.follow(during: exec)
         do {
@@ -90,6 +91,20 @@ struct ExecCommand: AsyncParsableCommand {
             throw ClientExit(code == 0 ? 125 : code)
         }
         throw ClientExit(code)
+    }
+
+    /// Waits while a task is queued or moves, so that `exec` may follow `run -d --sync` at once.
+    private func awaitStart(of id: String, _ node: Connection) async throws {
+        var task = try await node.task(id)
+        var isTold = false
+        while task.state != .running, !task.isTerminal {
+            if !isTold, let wait = task.shownWait {
+                Output.notice("waiting for the task to start (\(wait.reason))")
+                isTold = true
+            }
+            try await Task.sleep(for: .milliseconds(200))
+            task = try await node.task(id)
+        }
     }
 
     private func request() throws -> (task: String, ExecRequest) {
