@@ -70,6 +70,12 @@ package final class SyncRecord {
         entries.filter { $1.state == .refused || $1.state == .disputed }.keys.sorted()
     }
 
+    /// The paths at which the task has an older version than the local one, which was not sent.
+    package var outdated: [TreePath] {
+        entries.filter { $1.state == .apart && $1.task != nil && $1.local?.kind == .file }.keys
+            .sorted()
+    }
+
     /// Whether the task has refused an edit, and its own version has not come yet.
     package var hasRefusals: Bool { entries.values.contains { $0.state == .refused } }
 

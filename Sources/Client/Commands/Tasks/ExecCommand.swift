@@ -19,7 +19,8 @@ struct ExecCommand: AsyncParsableCommand {
             command runs in rank 0 unless --rank names another.
 
             For a task of 'client run --sync', your edits are sent first, and while the command \
-            runs. What the task has changed comes back when the command ends.
+            runs. It starts in your current folder, with your exported variables. What the task has \
+            changed comes back when the command ends.
 
             Example:
               client exec -it 3f9a sh
@@ -61,7 +62,8 @@ struct ExecCommand: AsyncParsableCommand {
         }
         let node = try await common.connection.pinned()
         let terminal = tty ? try Terminal(isRead: stdin, command: "exec") : nil
-        let (task, request) = try request()
+        let (task, given) = try request()
+        var request = given
         let id = try await node.onlyTask(task)
         func exec() async throws -> Int32 {
             do {
@@ -79,7 +81,7 @@ struct ExecCommand: AsyncParsableCommand {
             }
             throw ClientExit(try await exec())
         }
-        try await awaitStart(of: id, node)
+        SyncedCommand(in: try await started(id, node))?.complete(&request).forEach(Output.notice)
         try await edits.send()
         let code = try await edits.follow(during: exec)
         do {
@@ -94,7 +96,7 @@ struct ExecCommand: AsyncParsableCommand {
     }
 
     /// Waits while a task is queued or moves, so that `exec` may follow `run -d --sync` at once.
-    private func awaitStart(of id: String, _ node: Connection) async throws {
+    private func started(_ id: String, _ node: Connection) async throws -> TaskView {
         var task = try await node.task(id)
         var isTold = false
         while task.state != .running, !task.isTerminal {
@@ -105,6 +107,7 @@ struct ExecCommand: AsyncParsableCommand {
             try await Task.sleep(for: .milliseconds(200))
             task = try await node.task(id)
         }
+        return task
     }
 
     private func request() throws -> (task: String, ExecRequest) {

@@ -7,6 +7,7 @@ import Model
 package struct EditNotices {
     private var lines: [String] = []
     private var told: Set<String> = []
+    private var toldUnsent: Set<TreePath> = []
     private var toldConflicts: Set<TreePath> = []
 
     /// The line for a task that does not get the files that were edited since its submission.
@@ -26,6 +27,7 @@ package struct EditNotices {
     mutating func note(unsent: [(path: TreePath, obstacle: EditSender.Obstacle)], in top: String) {
         var groups: [(cause: String, files: NamedFiles)] = []
         for (path, obstacle) in unsent where told.insert("\(path) \(obstacle)").inserted {
+            toldUnsent.insert(path)
             let cause = Self.words(for: obstacle)
             let index = groups.firstIndex { $0.cause == cause } ?? groups.count
             if index == groups.count { groups.append((cause, NamedFiles())) }
@@ -36,6 +38,16 @@ package struct EditNotices {
             lines.append(
                 "did not send \(groups.dropFirst(3).reduce(0) { $0 + $1.files.count }) more files")
         }
+    }
+
+    /// Notes the files that an earlier command has not sent.
+    mutating func note(outdated: [TreePath], in top: String) {
+        var files = NamedFiles()
+        for path in outdated where toldUnsent.insert(path).inserted {
+            files.add(LocalUser.current.shown("\(top)/\(path)"))
+        }
+        guard let names = files.text else { return }
+        lines.append("the task still has another version of \(names); to send yours, touch it")
     }
 
     mutating func note(conflicts: [TreePath], in top: String) {

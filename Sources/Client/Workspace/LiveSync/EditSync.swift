@@ -113,6 +113,7 @@ package final class EditSync: @unchecked Sendable {
 
     private func send(_ scan: [TreePath: FileStatus], to task: TaskView) async throws {
         defer {
+            notices.note(outdated: record.outdated, in: record.folder.top)
             notices.note(conflicts: record.conflicts, in: record.folder.top)
             notices.take().forEach(user.say)
         }

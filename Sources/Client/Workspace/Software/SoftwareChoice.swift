@@ -74,6 +74,16 @@ package struct SoftwareChoice {
         where ShellVariables.searchPaths.contains(key) {
             self.variables[key] = value
         }
+        var files = files
+        // The commands of a later `exec` are unknown.
+        if spec.sync == true, !hasOwnRoot, !files.withoutEnv, usedEnvironments.isEmpty,
+            !files.with.contains(where: {
+                PythonEnvironment(at: LocalPath($0, in: folder).path) != nil
+            }),
+            let wanted = wantedEnvironment, isWanted(wanted)
+        {
+            files.withEnv = true
+        }
         let named = try namedFolders(files)
         let isAutomatic = files.here && !files.withoutEnv
         let own = isAutomatic ? usedEnvironments.first { isInProject($0) && isWanted($0) } : nil

@@ -115,7 +115,7 @@ package struct FileSubmission {
         )
     }
 
-    private static func checkout(of folder: String) -> GitCheckout? {
+    static func checkout(of folder: String) -> GitCheckout? {
         guard LocalPath(folder).ancestry.contains(where: { Files.exists("\($0)/.git") }) else {
             return nil
         }
