@@ -70,13 +70,16 @@ private struct LockOnDisk {
         for round in 0..<4 {
             for number in 1...perRound { run(round * perRound + number, in: &lock) }
             lock.store.flush()
-            sizes.append(try size(of: folder))
+            sizes.append(try size(of: "\(folder)/s.sqlite"))
         }
         #expect(lock.closed == 4 * perRound)
         let image = try lock.store.load()
         #expect(image[.raftLog].count <= perRound + 64)
         // Once the database has held one full Raft log it reuses that space, so it stops growing.
         #expect(sizes[3] <= sizes[1] * 5 / 4)
+        // The WAL holds 1,000 pages and the commit that passes them, which may be a whole compaction.
+        let walBytesMax = (1_000 * DurableStore.pageSizeBytes + sizes[3]) * 5 / 4
+        #expect(try size(of: "\(folder)/s.sqlite-wal") <= walBytesMax)
     }
 
     private func run(_ number: Int, in lock: inout LockOnDisk) {
@@ -98,10 +101,7 @@ private struct LockOnDisk {
         if number.isMultiple(of: 512) { lock.pass(.milliseconds(600)) }
     }
 
-    private func size(of folder: String) throws -> Int {
-        try FileManager.default.contentsOfDirectory(atPath: folder).reduce(0) { sum, name in
-            let attributes = try FileManager.default.attributesOfItem(atPath: "\(folder)/\(name)")
-            return sum + (attributes[.size] as? Int ?? 0)
-        }
+    private func size(of path: String) throws -> Int {
+        try #require(FileManager.default.attributesOfItem(atPath: path)[.size] as? Int)
     }
 }
