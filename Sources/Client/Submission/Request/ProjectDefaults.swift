@@ -40,6 +40,8 @@ extension RunRequest {
             array.maxFailures = array.maxFailures ?? own["max-failures"]?.first.flatMap { Int($0) }
             spec.array = array
         }
+        // What the program runs with, such as its data or its image, is never dropped.
+        defaults.options.removeAll { $0.scopes.contains(.executor) }
         while let problem = problem(of: spec),
             let index = defaults.options.firstIndex(where: {
                 self.problem(of: spec(without: $0)) == nil
