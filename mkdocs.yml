@@ -54,6 +54,7 @@ nav:
       - Docs/Guides/Projects.md
       - Docs/Guides/Tasks.md
       - Docs/Guides/Files.md
+      - Docs/Guides/Inputs.md
       - Docs/Guides/Environments.md
       - Docs/Guides/Python.md
       - Docs/Guides/Arrays.md
@@ -61,6 +62,7 @@ nav:
       - Docs/Guides/Updates.md
       - Docs/Guides/Messages.md
       - Docs/Guides/Data.md
+      - Docs/Guides/Developing.md
       - Docs/Guides/Interactive.md
       - Docs/Guides/Network.md
       - Docs/Guides/Images.md

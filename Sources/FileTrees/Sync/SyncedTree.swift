@@ -89,7 +89,9 @@ package struct SyncedTree {
     }
 
     /// Takes in a whole tree that has been merged; returns the files that the task has deleted since they
-    /// were exchanged, if they are still as they were here. `deleted` are the deleted inputs.
+    /// were exchanged, if they are still as they were here.
+    ///
+    /// `deleted` are the deleted inputs.
     package func conclude(_ listing: FileListing, deleted: [TreePath]) -> [SyncedDeletion] {
         guard isOfAttempt else { return [] }
         for (path, item) in listing.items

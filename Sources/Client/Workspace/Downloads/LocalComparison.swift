@@ -34,7 +34,9 @@ package final class LocalComparison: @unchecked Sendable {
     }
 
     /// A comparison for `client cp`; `nil` unless the task has ended, and `folder` is the one that was sent
-    /// or another project. That one keeps what the task has deleted.
+    /// or another project.
+    ///
+    /// That one keeps what the task has deleted.
     convenience init?(copying task: TaskView, to folder: String) {
         guard task.isTerminal, task.member == nil, let spec = task.spec, let sent = spec.localPaths,
             let real = LocalPath(folder).resolved

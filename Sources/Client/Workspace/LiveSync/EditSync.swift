@@ -6,9 +6,9 @@ import Glibc
 import Model
 import OperatingSystem
 
-/// Keeps a running task of `--sync` and its folder on this machine alike. Calls must not overlap.
+/// Keeps a running task of `--sync` and its folder on this machine alike.
 ///
-/// Source: decision 136.
+/// Calls must not overlap. Source: decision 136.
 package final class EditSync: @unchecked Sendable {
     /// Runs an `EditReceiver` in the task, on the bytes that `input` returns until it returns none.
     typealias Transport =
