@@ -102,6 +102,7 @@ private struct LockOnDisk {
     }
 
     private func size(of path: String) throws -> Int {
-        try #require(FileManager.default.attributesOfItem(atPath: path)[.size] as? Int)
+        let attributes = try FileManager.default.attributesOfItem(atPath: path)
+        return try #require(attributes[.size] as? Int)
     }
 }

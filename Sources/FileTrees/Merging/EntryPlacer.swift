@@ -217,7 +217,9 @@ final class EntryPlacer {
         let path = incoming.new.entry.path
         guard
             let (change, backup) = try journal.keep(
-                file, being: local, at: backupPlace(of: file, at: path),
+                file, being: local,
+                at: file.path == incoming.target.path
+                    ? destination.backup(of: path) : backupPlace(of: file, at: path),
                 because: cause ?? (local == known ? nil : .history), isRound: round != nil)
         else { return .unkept }
         guard policy.force || file.isStill(local) else { return .changedLocally }
