@@ -3,7 +3,7 @@ import Model
 
 /// What this machine has exchanged with a task of `run --sync`; all its clients share that.
 ///
-/// Whoever changes the record holds the lock of the folder's downloads. Source: decision 136.
+/// A client that changes the record holds the lock of the folder's downloads. Source: decision 136.
 package final class SyncRecord {
     /// The local files whose edits are sent.
     package var folder: SyncedFolder

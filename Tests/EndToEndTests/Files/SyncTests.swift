@@ -18,7 +18,7 @@ struct SyncTests {
         "stores_outputs_while_it_runs",
     ]
 
-    @Test(arguments: [editing, resuming + ["tells_what_it_cannot_sync"]])
+    @Test(.slow, arguments: [editing, resuming + ["tells_what_it_cannot_sync"]])
     func `a task has the user's edits, and a new attempt its files`(checks: [String]) async throws {
         try await TestCluster.run(of: 1) { cluster in
             let image = try await ImageTree(at: cluster.folder.appendingPathComponent("image"))
