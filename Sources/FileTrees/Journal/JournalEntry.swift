@@ -47,8 +47,12 @@ struct JournalEntry: Equatable {
     var isOfFile: Bool { [before, after].contains { $0 != nil && $0?.kind != .folder } }
 
     /// Whether `local` is what the download has left, or a copy of it that an `undo` has put back.
+    ///
+    /// A copy of `previous` is not: something later has put it there.
     func leaves(_ local: FileStatus) -> Bool {
-        local.isSameVersion(as: after) || local.isSameVersion(as: previous)
+        local.isSameVersion(as: after)
+            || local.isSameVersion(as: previous)
+                && (local.kind == .folder || local.inode == previous?.inode)
     }
 }
 

@@ -277,7 +277,7 @@ struct FolderChecker {
             }
             try require(
                 allowed.contains(now.files[name]),
-                "undo has left \(name) as \(String(describing: now.files[name]))")
+                "undo has left \(name) as \(String(describing: now.files[name])), not \(allowed)")
         }
         if let changes, changes.step == step - 1 {
             try require(now.folders == changes.folders, "undo has left the folders \(now.folders)")
