@@ -1,4 +1,5 @@
 import Foundation
+import GRDB
 import Lock
 import Model
 import Testing
@@ -70,13 +71,19 @@ private struct LockOnDisk {
         for round in 0..<4 {
             for number in 1...perRound { run(round * perRound + number, in: &lock) }
             lock.store.flush()
-            sizes.append(try size(of: "\(folder)/s.sqlite"))
+            // The file itself lags behind, by what the WAL has not yet written back.
+            let pageCount = try lock.store.database.read {
+                try Int.fetchOne($0, sql: "PRAGMA page_count")
+            }
+            sizes.append(try #require(pageCount) * DurableStore.pageSizeBytes)
         }
         #expect(lock.closed == 4 * perRound)
         let image = try lock.store.load()
         #expect(image[.raftLog].count <= perRound + 64)
-        // Once the database has held one full Raft log it reuses that space, so it stops growing.
-        #expect(sizes[3] <= sizes[1] * 5 / 4)
+        // Once the database has held one full Raft log it reuses that space. It grows only by the
+        // 16 bytes of each ID in `CollectedTasks`, which is bounded.
+        #expect(sizes[3] - sizes[1] <= 2 * perRound * 16 * 9 / 8)
+        #expect(try size(of: "\(folder)/s.sqlite") <= sizes[3])
         // The WAL holds 1,000 pages and the commit that passes them, which may be a whole compaction.
         let walBytesMax = (1_000 * DurableStore.pageSizeBytes + sizes[3]) * 5 / 4
         #expect(try size(of: "\(folder)/s.sqlite-wal") <= walBytesMax)
