@@ -13,7 +13,7 @@ import Testing
     static let seeds: ClosedRange<UInt64> = {
         let text = ProcessInfo.processInfo.environment["MAGPIE_FOLDER_SEEDS"] ?? ""
         let bounds = text.split(separator: "-").compactMap { UInt64($0) }
-        return (bounds.first ?? 1)...(bounds.last ?? 200)
+        return (bounds.first ?? 1)...(bounds.last ?? (runsSlowTests ? 200 : 50))
     }()
 
     /// Plays the seeds in turn, and describes the first that breaks an invariant.
