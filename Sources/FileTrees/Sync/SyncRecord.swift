@@ -1,5 +1,6 @@
 import Glibc
 import Model
+import OperatingSystem
 
 /// What this machine has exchanged with a task of `run --sync`; all its clients share that.
 ///
@@ -17,6 +18,8 @@ package final class SyncRecord {
     private var isSaved = true
 
     private static let format = Array("magpie sync 1\n".utf8)
+    /// How many entries of a folder that is not synced are searched for changes.
+    private static let unsyncedCountMax = 2_000
 
     /// Starts the record of a task that is about to be sent this folder.
     package init(at path: String, of folder: SyncedFolder) throws {
@@ -89,6 +92,22 @@ package final class SyncRecord {
         }
         // A folder must be empty before it goes, and must exist before its content comes.
         return gone.keys.sorted(by: >) + changed.keys.sorted()
+    }
+
+    /// The files in a folder that is not synced which have changed since a Unix time, other than by a fetch.
+    package func changes(below top: TreePath, since nanoseconds: Int64) -> [TreePath] {
+        var walk = TreeWalk(Array("\(folder.top)/\(top)".utf8), opensDirectories: false)
+        var found: [TreePath] = []
+        for _ in 0..<Self.unsyncedCountMax {
+            guard let (name, raw) = walk.next() else { break }
+            let (path, status) = (top.appending(walk.path(of: name)[...]), FileStatus(raw))
+            if status.kind == .file, status.changedNanoseconds > nanoseconds,
+                !status.isSameVersion(as: entries[path]?.local), !SyncedFolder.isScratch(path)
+            {
+                found.append(path)
+            }
+        }
+        return found.sorted()
     }
 
     private func write(to path: String, attempt: Int) throws {

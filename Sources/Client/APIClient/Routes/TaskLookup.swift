@@ -71,7 +71,8 @@ extension Connection {
                     + ids.listed(of: ids.count + open.omittedCount)
                     + "; give an ID; see: client list --name \(word)")
         }
-        if byID == nil { named.announce() }
+        // The only unfinished task of a name is the one that is meant.
+        if byID == nil, open.items.isEmpty { named.announce() }
         return id
     }
 

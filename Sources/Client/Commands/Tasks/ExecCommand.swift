@@ -107,6 +107,12 @@ struct ExecCommand: AsyncParsableCommand {
             try await Task.sleep(for: .milliseconds(200))
             task = try await node.task(id)
         }
+        if task.isTerminal {
+            let cause = task.reasonParts.cause
+            let end = "\(task.state)\(cause.isEmpty ? "" : ": \(cause)")"
+            throw ClientFailure(
+                "task \(id) is not running (\(end)); to start it again, run: client retry \(id)")
+        }
         return task
     }
 

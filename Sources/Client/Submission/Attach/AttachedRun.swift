@@ -14,6 +14,8 @@ struct AttachedRun {
     let typing: InputForwarder?
     /// Whether each line begins with its rank.
     var isTagged = false
+    /// Whether the checkpoint folder comes from `magpie.toml`.
+    var hasDefaultCheckpoint = false
 
     /// Logs up to this size have been replicated to other nodes by the time the task ends.
     private static let copiedLogSizeBytes: UInt64 = 32 << 10
@@ -23,7 +25,8 @@ struct AttachedRun {
     /// - Throws: `ClientExit` with the task's code, or `ClientFailure`.
     func run() async throws {
         defer { terminal?.restore() }
-        let checkpoints = CheckpointNotices(for: submission.request.spec)
+        let checkpoints = CheckpointNotices(
+            for: submission.request.spec, isDefault: hasDefaultCheckpoint)
         let isUrgent = typing != nil || task.ranks?.count == 1
         let lines = LogLines(isTagged: isTagged, urgentRank: isUrgent ? 0 : nil)
         let liveSync = submission.liveSync(of: task)

@@ -1,5 +1,6 @@
 import Console
 import ControlAPI
+import Model
 import Synchronization
 import Workspace
 
@@ -8,8 +9,12 @@ final class CheckpointNotices: Sendable {
     private let told = Mutex<Set<String>>([])
     /// The submitted spec, which affects the notices' wording; kept since some API replies omit it.
     private let spec: SpecView?
+    /// Whether the checkpoint folder is a project's default, which not each of its commands uses.
+    private let isDefault: Bool
 
-    init(for spec: SpecView? = nil) { self.spec = spec }
+    init(for spec: SpecView? = nil, isDefault: Bool = false) {
+        (self.spec, self.isDefault) = (spec, isDefault)
+    }
 
     /// Prints new notices about the task, each cause once per attempt.
     func show(of task: TaskView) {
@@ -25,7 +30,7 @@ final class CheckpointNotices: Sendable {
             else { return nil }
             return (attempt.token, "attempt \(attempt.attempt) began \(task.startText(began))")
         }
-        if let warning = task.checkpointWarning, let line = task.warningText {
+        if let warning = task.checkpointWarning, let line = task.warningText, !isUnused(by: task) {
             news.append(("\(task.attempt) \(warning.cause)", line))
         }
         if let remark = task.checkpointRemark { news.append((remark.cause, remark.message)) }
@@ -42,5 +47,14 @@ final class CheckpointNotices: Sendable {
             told = Set(news.map(\.key) + told.filter { $0.hasPrefix("\(task.attempt) ") })
             return lines
         }
+    }
+
+    /// Whether a default folder is empty, and the task has not run long enough to lose by that.
+    private func isUnused(by task: TaskView) -> Bool {
+        guard isDefault, task.checkpointWarning?.cause == CheckpointFailure.Cause.empty.rawValue,
+            let started = WallTime(api: task.started)
+        else { return false }
+        let interval = task.spec?.checkpointEverySeconds ?? CheckpointSpec.intervalDefault.seconds
+        return ((WallTime(api: task.ended) ?? .now) - started).seconds < interval
     }
 }

@@ -59,7 +59,8 @@ extension RunRequest {
         }
         let run = AttachedRun(
             connection: connection, task: reply.task, submission: submission,
-            interrupts: interrupts, terminal: terminal, typing: typing, isTagged: isTagged)
+            interrupts: interrupts, terminal: terminal, typing: typing, isTagged: isTagged,
+            hasDefaultCheckpoint: defaults.options.contains { $0.key == "checkpoint" })
         guard let ports else { return try await run.run() }
         try await ports.forward(to: reply.task, during: run.run)
     }

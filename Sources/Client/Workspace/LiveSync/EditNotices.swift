@@ -62,9 +62,25 @@ package struct EditNotices {
         )
     }
 
-    /// Notes the installed folders that have changed here since the task was sent them.
-    mutating func noteEnvironments(of task: TaskView, in top: String) {
+    /// Notes the local changes in the folders that a task gets only at its submission.
+    mutating func noteUnsynced(of task: TaskView, _ record: SyncRecord) {
         let sent = Lineage(of: task).submittedNanoseconds ?? .max
+        noteEnvironments(of: task, in: record.folder.top, since: sent)
+        var files = NamedFiles()
+        let folders = (task.spec?.checkpointFolders ?? []).compactMap { try? TreePath($0) }
+        for path in folders.filter({ !$0.isRoot }).flatMap({
+            record.changes(below: $0, since: sent)
+        })
+        where toldUnsent.insert(path).inserted {
+            files.add(LocalUser.current.shown("\(record.folder.top)/\(path)"))
+        }
+        guard let names = files.text else { return }
+        lines.append(
+            "did not send \(names): the task keeps its own checkpoint folder; to use yours, start a new task"
+        )
+    }
+
+    private mutating func noteEnvironments(of task: TaskView, in top: String, since sent: Int64) {
         for place in task.spec?.software?.folders.map(\.path) ?? [] {
             let folder =
                 place.lies(in: TaskFiles.directory)

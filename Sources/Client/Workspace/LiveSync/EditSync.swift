@@ -45,7 +45,7 @@ package final class EditSync: @unchecked Sendable {
     package func send() async throws {
         let task = try await api.connection.task(id)
         guard task.state == .running else { return }
-        notices.noteEnvironments(of: task, in: record.folder.top)
+        notices.noteUnsynced(of: task, record)
         try await send(try await look().scan, to: task)
     }
 
@@ -73,7 +73,7 @@ package final class EditSync: @unchecked Sendable {
                 (tried, nextLook) = (edits, .now + Self.taskPause)
                 task = try await api.connection.task(id)
                 guard let task, task.state == .running else { continue }
-                notices.noteEnvironments(of: task, in: record.folder.top)
+                notices.noteUnsynced(of: task, record)
                 try await send(scan, to: task)
                 guard let newest = task.checkpoint?.files, newest != checkpoint else { continue }
                 try await fetch(task, settledBy: newest)
