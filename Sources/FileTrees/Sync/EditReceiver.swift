@@ -75,6 +75,7 @@ package final class EditReceiver {
             if let version = try confirm(content, in: file, being: current, edit.replaces) {
                 return .done(version)
             }
+            if current.kind == .folder { removeBytecode(in: file) }
             if let refusal = refusal(of: edit, file, being: current) { return refusal }
         }
         if content.kind == .folder {
@@ -110,12 +111,25 @@ package final class EditReceiver {
         else { return .done(nil) }
         guard current.kind != .folder else {
             // A folder in which the task has files of its own stays.
+            removeBytecode(in: file)
             try? file.remove()
             return .done(nil)
         }
         if let refusal = refusal(of: edit, file, being: current) { return refusal }
         try file.remove()
         return .done(nil)
+    }
+
+    /// Removes a folder's `__pycache__`, which never comes back as a result, and would keep the folder alive.
+    private func removeBytecode(in folder: LocalFile) {
+        let name = FileName("__pycache__")
+        guard let above = folder.folder.file.openFolder(FileName(folder.name)),
+            let cache = above.openFolder(name)
+        else { return }
+        for file in cache.names where file.suffix(4).elementsEqual(".pyc".utf8) {
+            unlinkat(cache.number, FileName(file).text, 0)
+        }
+        unlinkat(above.number, name.text, AT_REMOVEDIR)
     }
 
     /// The version of a file that has the edit's content already, after giving it the edit's mode.

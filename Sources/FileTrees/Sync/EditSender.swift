@@ -38,6 +38,7 @@ package final class EditSender: @unchecked Sendable {
     ) throws {
         self.record = record
         var writers = LocalWriters(pauseCount: 2)
+        let removed = record.removedVersions(in: scan)
         for path in record.changes(in: scan) {
             var entry = record.entries[path] ?? SyncEntry(state: .due)
             guard scan[path] != nil || record.folder.lacks(path) else {
@@ -55,7 +56,8 @@ package final class EditSender: @unchecked Sendable {
             }
             guard entry.state == .due || !entry.isCurrent(status) else { continue }
             if status.kind != .folder, origins.wasDownloaded(status),
-                !(entry.state == .due && status.isSameFile(as: entry.local))
+                !(entry.state == .due && status.isSameFile(as: entry.local)),
+                !removed.contains(FileVersion(status))
             {
                 let isOwn = origins.wasDownloaded(status, from: [task])
                 if !isOwn { unsent.append((path, .downloaded)) }

@@ -46,7 +46,7 @@ struct KnownVersions: Equatable, Sendable {
     /// How many of each are kept; the oldest go first.
     private static let countMax = 64
 
-    init(_ version: FileVersion? = nil) { versions = version.map { [$0] } ?? [] }
+    init() {}
 
     mutating func add(_ version: FileVersion) {
         versions = versions.filter { $0 != version }.suffix(Self.countMax - 1) + [version]
@@ -55,6 +55,8 @@ struct KnownVersions: Equatable, Sendable {
     mutating func add(checksum: UInt64) {
         checksums = checksums.filter { $0 != checksum }.suffix(Self.countMax - 1) + [checksum]
     }
+
+    mutating func forgetChecksums() { checksums = [] }
 
     func contains(_ version: FileVersion, checksum: @autoclosure () -> UInt64?) -> Bool {
         versions.contains(version)

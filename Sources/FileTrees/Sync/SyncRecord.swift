@@ -94,6 +94,15 @@ package final class SyncRecord {
         return gone.keys.sorted(by: >) + changed.keys.sorted()
     }
 
+    /// The task's versions that the user has taken from their paths, for example by renaming their folder.
+    func removedVersions(in scan: [TreePath: FileStatus]) -> Set<FileVersion> {
+        let removed = entries.lazy.filter { path, entry in
+            [.fetched, .sent, .due].contains(entry.state)
+                && (scan[path] == nil || entry.local == nil)
+        }
+        return Set(removed.flatMap(\.value.known.versions))
+    }
+
     /// The files in a folder that is not synced which have changed since a Unix time, other than by a fetch.
     package func changes(below top: TreePath, since nanoseconds: Int64) -> [TreePath] {
         var walk = TreeWalk(Array("\(folder.top)/\(top)".utf8), opensDirectories: false)

@@ -78,12 +78,14 @@ package struct SyncedTree {
         var entry = record.entries[path] ?? SyncEntry(state: .fetched)
         let local = record.folder.file(at: path)?.status
         if let placed, placed == local {
-            (entry.state, entry.known) = (.fetched, KnownVersions(version))
+            // Earlier versions stay known, since a new attempt may begin with one.
+            entry.state = .fetched
+            entry.known.forgetChecksums()
         } else {
             // A run folder with another name, or a link on the way, is no conflict.
             entry.state = placed == nil ? .disputed : .apart
-            entry.known.add(version)
         }
+        entry.known.add(version)
         (entry.local, entry.task, entry.nanoseconds) = (local, version, FileClock.preciseNow)
         record.entries[path] = entry
     }

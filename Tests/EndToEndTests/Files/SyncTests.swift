@@ -10,7 +10,7 @@ struct SyncTests {
     private static let scenarios = ["Home", "Runs", "Retry", "Sync"]
     private static let editing = [
         "runs_the_new_code", "spares_the_tasks_version", "sends_only_the_users_files",
-        "starts_as_in_the_shell", "applies_deletions",
+        "starts_as_in_the_shell", "follows_renamed_folders", "applies_deletions",
         "sends_while_it_is_connected", "sends_again_to_a_retry",
     ]
     private static let resuming = [

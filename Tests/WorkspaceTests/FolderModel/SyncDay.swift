@@ -35,6 +35,8 @@ final class SyncDay {
     private var sent: [String: String] = [:]
     /// The texts that the task has had at each path.
     private var delivered: Set<[String]> = []
+    /// The task's files that an `exec` has left here too, at each path.
+    private var returned: [String: [ModelFile]] = [:]
     private var writeCount = 0
 
     init(seed: UInt64, mutation: MergeRule?, _ cluster: ModelCluster, _ connection: Connection)
@@ -165,8 +167,16 @@ final class SyncDay {
         tell(isCut ? "exec, and lose the connection" : "exec")
         let edits = try sync(isCut: isCut)
         guard !isCut else { return try await watching { try? await edits.send() } }
+        let fetched = files(in: work).filter { name, file in
+            returned[name]?.contains(file) == true && !isNamed(name)
+        }
         try await watching { try await edits.send() }
         let (here, there) = (files(in: home), files(in: work))
+        for name in fetched.keys {
+            try require(
+                here[name]?.text == there[name]?.text,
+                "the task has kept a version of \(name) that the user has had")
+        }
         for (name, file) in here where there[name]?.text != file.text && !isNamed(name) {
             // The task may have changed what the user has not.
             try require(
@@ -178,6 +188,9 @@ final class SyncDay {
             let isAlike = files(in: home)[name]?.text == files(in: work)[name]?.text
             try require(isAlike || isNamed(name), "the sides differ at \(name) without a word")
             if isAlike { named.remove(name) }
+            if let file = files(in: work)[name], file == files(in: home)[name] {
+                returned[name, default: []].append(file)
+            }
             sent[name] = files(in: home)[name]?.text
         }
     }

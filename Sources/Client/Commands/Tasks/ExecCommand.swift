@@ -99,7 +99,8 @@ struct ExecCommand: AsyncParsableCommand {
     private func started(_ id: String, _ node: Connection) async throws -> TaskView {
         var task = try await node.task(id)
         var isTold = false
-        while task.state != .running, !task.isTerminal {
+        // A task whose node is lost counts as running until that node's lease expires.
+        while task.state != .running || task.waiting?.kind == "lease", !task.isTerminal {
             if !isTold, let wait = task.shownWait {
                 Output.notice("waiting for the task to start (\(wait.reason))")
                 isTold = true
@@ -111,7 +112,8 @@ struct ExecCommand: AsyncParsableCommand {
             let cause = task.reasonParts.cause
             let end = "\(task.state)\(cause.isEmpty ? "" : ": \(cause)")"
             throw ClientFailure(
-                "task \(id) is not running (\(end)); to start it again, run: client retry \(id)")
+                "task \(id) is not running (\(end)); to start it again, run: client retry \(id)",
+                code: 125)
         }
         return task
     }

@@ -104,6 +104,13 @@ package struct EditNotices {
         }
     }
 
+    mutating func noteRestart(of task: TaskView) {
+        guard told.insert("attempt \(task.attempt)").inserted else { return }
+        lines.append(
+            "the task has started again, as attempt \(task.attempt); sending it the files as they are here"
+        )
+    }
+
     mutating func note(failure: String) {
         if told.insert(failure).inserted {
             lines.append("cannot sync with the task just now: \(failure); retrying")

@@ -130,6 +130,7 @@ package final class EditSync: @unchecked Sendable {
         guard task.attempt != record.attempt || !record.changes(in: scan).isEmpty else {
             return false
         }
+        if (1..<max(1, task.attempt)).contains(record.attempt) { notices.noteRestart(of: task) }
         let (lock, origins) = (FolderLock(), UploadCacheFolder()?.origins(for: id) ?? FileOrigins())
         defer { lock.release() }
         try await lock.take(on: record.folder.top, user)
