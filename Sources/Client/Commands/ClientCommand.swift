@@ -81,6 +81,10 @@ struct ClientCommand: AsyncParsableCommand {
         {
             Glibc.exit(EditReceiver(into: TaskFiles.directory).run())
         }
+        if CommandLine.arguments.dropFirst() == [JobFetch.argument] {
+            await JobFetch.run()
+            Glibc.exit(0)
+        }
         RecordedDownloads.expireIfDue()
         if let (tool, words) = SlurmTool.called(by: CommandLine.arguments) {
             Glibc.exit(await tool.run(words, check: checkArguments))

@@ -74,6 +74,7 @@ struct JobList: Sendable {
     private let connection: Connection
     /// Whether each task must have its `whole` view.
     private let isWhole: Bool
+    private var returns = JobReturns()
 
     /// The maximum number of array members in one request.
     private static let pageSize = 10_000
@@ -86,6 +87,12 @@ struct JobList: Sendable {
 
     init(_ connection: Connection, isWhole: Bool = false) {
         (self.connection, self.isWhole) = (connection, isWhole)
+    }
+
+    /// First fetches the files of ended jobs; until those are here, a job is listed as running.
+    init(fetchingFrom connection: Connection, isWhole: Bool = false) async throws {
+        self.init(connection, isWhole: isWhole)
+        returns = try await JobReturns.fetching(connection)
     }
 
     /// The tasks and arrays that may have matching jobs, oldest first; with `explains`, waiting
@@ -101,6 +108,10 @@ struct JobList: Sendable {
                 submitter: filter.users.count == 1 ? filter.users[0] : nil,
                 window: TaskWindow(since: isOpenOnly ? nil : filter.since), explains: explains,
                 isWhole: isWhole)
+            let listed = returns.tasks.isEmpty ? [] : Set(found.map(\.id))
+            if let ended = returns.tasks.filter({ !listed.contains($0.id) }).nonEmpty {
+                found = (found + ended).sorted { $0.id < $1.id }
+            }
         } else {
             found = try await tasks(numbered: Set(filter.ids.map(\.number)), explains: explains)
         }
@@ -175,10 +186,12 @@ struct JobList: Sendable {
         async throws -> [Job]
     {
         guard let array = task.array, task.isSlurmJob, array.members <= JobPlan.membersMax else {
-            let job = Job(task)
+            let job = Job(returns.shown(task, of: task.id))
             return states.contains(job.state) && wanted == nil ? [job] : []
         }
-        let all = try await members(of: task, count: array.members)
+        let all = try await members(of: task, count: array.members).map {
+            (index: $0.index, state: returns.shown($0.state, of: task.id, member: $0.index))
+        }
         let chosen = all.filter { wanted?.contains($0.index) ?? true }
         // Also fetch the array members listed as running: they may have ended since.
         let asked = Set(states.flatMap(\.taskStates) + [.claimed, .running])
@@ -188,7 +201,8 @@ struct JobList: Sendable {
         }
         let last = all.last?.index
         var jobs = try await Connection.each(begun.map(\.index)) { index -> Job? in
-            try await connection.task(ifKept: "\(task.id)_\(index)").map { TaskBrief($0) }.map {
+            let member = try await connection.task(ifKept: "\(task.id)_\(index)")
+            return member.map { returns.shown(TaskBrief($0), of: task.id, member: index) }.map {
                 Job(task: task, part: .member(index, last: last), state: JobState($0), run: $0)
             }
         }
@@ -200,7 +214,8 @@ struct JobList: Sendable {
         return jobs.filter { states.contains($0.state) }
     }
 
-    private func members(of task: TaskBrief, count: Int) async throws
+    /// The index and state of each of an array's members.
+    func members(of task: TaskBrief, count: Int) async throws
         -> [(index: UInt32, state: RunState)]
     {
         var members: [(index: UInt32, state: RunState)] = []

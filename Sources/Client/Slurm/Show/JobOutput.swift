@@ -170,7 +170,9 @@ package struct JobOutput {
             : run.isTerminal ? "the job has left no such file" : "the job has no such file just now"
         for path in paths {
             do {
-                if !isShared, let place = JobFolder.place(of: path, inCopyOf: folder),
+                if !isShared,
+                    let place = JobFolder.place(
+                        of: path, inCopyOf: job.spec?.resultFolder ?? folder),
                     let file = try await TaskFile(place, of: run, api)
                 {
                     return Content(path: path, sizeBytes: file.sizeBytes, read: file.bytes)

@@ -113,7 +113,7 @@ struct Sacct: SlurmProgram {
             let access = try await connection.access()
             if access.role != .admin, let name = access.name { filter.users = [name] }
         }
-        let list = JobList(connection)
+        let list = try await JobList(fetchingFrom: connection)
         let jobs = try await list.jobs(of: list.tasks(filter), filter).filter { job in
             until.map { job.submitted ?? $0 <= $0 } ?? true
         }

@@ -91,7 +91,7 @@ struct Squeue: SlurmProgram {
             ?? (arguments.has("start") ? [.pending] : [.pending, .running])
         filter.since = .now + .seconds(-Self.endedSeconds)
         let findsStart = format.fields.contains { $0.letter == "S" }
-        let list = JobList(connection, isWhole: findsStart)
+        let list = try await JobList(fetchingFrom: connection, isWhole: findsStart)
         let explains = format.fields.contains { "RrS".contains($0.letter) }
         var tasks = try await list.tasks(filter, explains: explains)
         if ids.count == 1, tasks.isEmpty, try await ids[0].task(connection) == nil {

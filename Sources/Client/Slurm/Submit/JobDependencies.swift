@@ -3,6 +3,7 @@ import Console
 import ControlAPI
 import JobRuntime
 import Model
+import Workspace
 
 /// The value of `--dependency`.
 struct JobDependencies {
@@ -92,13 +93,17 @@ struct JobDependencies {
         guard !folder.isShared, parent.spec?.files != nil else { return [wait] }
         let number = JobNumber.of(parent.id)
         switch option {
-        case .afterok: return [upload]
+        // A project's job gets the files of its parents as a task of `client run` does.
+        case .afterok: return folder.project == nil ? [upload] : [wait]
         case .aftercorr:
             throw ClientFailure(
                 "--dependency aftercorr is not supported outside a shared folder: the members "
                     + "would lack the files of job \(number); use afterok")
         // If the parent ran in another folder, don't take its files: they would replace this job's.
-        case _ where parent.jobFolder != folder.path: return [wait]
+        case _
+        where folder.project == nil
+            ? parent.jobFolder != folder.path : parent.spec?.resultFolder != folder.top:
+            return [wait]
         case _
         where parent.array == nil && option != .after
             && parent.command.first == TaskClient.supervisor:

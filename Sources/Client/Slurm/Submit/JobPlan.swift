@@ -64,12 +64,13 @@ struct JobPlan {
         let software = NodeSoftware.folders(of: placement.nodes)
         let environment = JobEnvironment(
             export: arguments["export"], own: origin.variables, isShared: origin.folder.isShared,
-            hasHostNetwork: origin.access.hostNetwork == true, softwareFolders: software)
+            hasHostNetwork: origin.access.hostNetwork == true,
+            softwareFolders: origin.folder.project == nil ? software : [])
         variables = environment.variables
         request.advice = environment.notice
         resources.reserve(in: &spec)
         request.files.here = !origin.folder.isShared
-        spec.data = Self.dataSets(in: origin.folder)
+        if origin.folder.project == nil { spec.data = Self.dataSets(in: origin.folder) }
         spec.volumes = origin.folder.shared.map { "\($0):\($0)" }.nonEmpty
         spec.workdir = origin.folder.isShared ? origin.folder.path : nil
         spec.constraints = placement.labels.nonEmpty
@@ -171,7 +172,7 @@ struct JobPlan {
             (.dependency, arguments["dependency"]), (.folder, origin.folder.path),
         ]
         for (key, value) in labels { label(key, value) }
-        let folder = origin.folder.isShared ? origin.submitFolder : TaskFiles.directory
+        let folder = origin.folder.submitPlace(of: origin.submitFolder)
         let settings: [String: String?] = [
             "CLUSTER_NAME": "magpie", "JOB_NAME": name, "JOB_PARTITION": partition,
             "JOB_USER": origin.access.name, "JOB_ACCOUNT": arguments["account"],

@@ -19,7 +19,14 @@ package enum JobRetry {
             files.source = CurrentFiles.Source(folder: folder, isJob: true) {
                 var request = RunRequest(command: spec.command)
                 (request.files.here, request.spec.volumes) = (true, spec.volumes)
-                try request.sendEnvironment(in: folder, ProcessInfo.processInfo.environment)
+                if spec.atHome == true {
+                    guard let project = try Project.ofJobs(in: folder) else {
+                        throw CurrentFiles.refusal("the job's project no longer has slurm = true")
+                    }
+                    try request.send(try words(of: job), from: project)
+                } else {
+                    try request.sendEnvironment(in: folder, ProcessInfo.processInfo.environment)
+                }
                 return request
             }
         } else if !connection.isOnThisMachine, job[.script] != nil {
@@ -47,6 +54,20 @@ package enum JobRetry {
         files.notices +=
             script.warnings + ["the job runs \(Shell.quoted(path)) as it is now\(caveat)"]
         return files
+    }
+
+    /// A command with the programs and paths of a job, by its script as that is now.
+    private static func words(of job: TaskView) throws -> [String] {
+        let arguments = Array(job.command.dropFirst(2))
+        let settings = (job.spec?.environment ?? []).compactMap(\.keyAndValue)
+        guard let sent = settings.first(where: { $0.key == JobSetting.script.name }) else {
+            return arguments.contains("--")
+                ? Array(arguments.drop { $0 != "--" }.dropFirst()) : arguments
+        }
+        let script =
+            try job[.script].map { try JobScript(path: $0) }
+            ?? JobScript(bytes: Array(sent.value.utf8))
+        return script.inlineCommand + arguments
     }
 }
 

@@ -22,6 +22,13 @@ package struct JobScript {
     /// The script as lossy UTF-8 text, only for searching.
     var text: String { String(decoding: Array(lines.joined(separator: "\n".utf8)), as: UTF8.self) }
 
+    /// The script without its comments, as a command such as `sh -c TEXT`.
+    var inlineCommand: [String] {
+        let code = texts.filter { $0.first { !$0.isWhitespace } != "#" }
+        return texts[0].dropFirst(2).split(whereSeparator: \.isWhitespace).map(String.init)
+            + ["-c", code.joined(separator: "\n") + "\n"]
+    }
+
     /// Reads a file or a pipe; `nil` stands for standard input.
     init(path: String?) throws {
         let path = path ?? "/dev/stdin"

@@ -28,7 +28,7 @@ struct JobSubmission {
                 "a job gets a copy of its folder, which cannot be /; use cd or --chdir")
         }
         if case .script(let script, _, _) = work, !folder.isShared, !arguments.has("wait") {
-            try SharedFolderNeed(of: script)?.refuse(
+            try SharedFolderNeed(of: script, in: folder)?.refuse(
                 in: folder, shared: origin.access.sharedDirs ?? [],
                 isOnNode: connection.isOnThisMachine)
         }
@@ -56,6 +56,7 @@ struct JobSubmission {
             throw ClientFailure("cannot enter \(folder.path): \(errorText())")
         }
         request = plan.request
+        if let project = folder.project { try request.send(work.words, from: project) }
         request.parents = try await dependencies.find(
             name: plan.name, submitter: origin.access.name, isArray: arguments.has("array"),
             in: folder, connection)
@@ -68,6 +69,7 @@ struct JobSubmission {
                 "\(tool): warning: each node has its own copy of the folder, and does not see what the others write"
             )
         }
+        guard request.files.jobWords == nil else { return }
         try request.sendEnvironment(in: folder.path, origin.variables)
     }
 
@@ -76,7 +78,7 @@ struct JobSubmission {
         var waiter = TaskWaiter(of: [task], connection)
         let ended = try await waiter.end(of: task.id)
         if !folder.isShared, ended.outputs?.files != nil || ended.array != nil {
-            try await TaskCopy(of: ended.id, to: ".", connection).run()
+            try await TaskCopy(of: ended.id, to: folder.project?.way() ?? ".", connection).run()
         }
         return ended
     }
@@ -92,9 +94,11 @@ struct JobSubmission {
         let shared = connection.isOnThisMachine ? folders : []
         let mask = umask(0)
         umask(mask)
+        var folder = try JobFolder(arguments["chdir"], shared: shared)
+        try folder.findProject()
         return JobPlan.Origin(
             access: access, nodes: try await connection.computeNodes(),
-            folder: try JobFolder(arguments["chdir"], shared: shared),
+            folder: folder,
             submitFolder: try JobFolder(nil, shared: shared).path,
             host: LocalPath("/proc/sys/kernel/hostname").lines.first ?? "localhost", umask: mask,
             variables: JobEnvironment.ofProcess(warningAs: tool))

@@ -1,3 +1,4 @@
+import APIClient
 import Console
 import ControlAPI
 import JobRuntime
@@ -42,7 +43,16 @@ struct Sbatch: SlurmProgram {
         }
         var submission = try await job.request.prepare(on: job.connection).submission
         submission.isAttached = arguments.has("wait")
-        let reply = try await submission.submit()
+        if let project = job.folder.project, let id = submission.request.id {
+            try JobRecords.add(id, JobRecord(folder: project.top, node: job.connection.name))
+        }
+        let reply: SubmitReply
+        do {
+            reply = try await submission.submit()
+        } catch let failure as ClientFailure where failure.refusal != nil {
+            submission.request.id.map { JobRecords()?.remove($0) }
+            throw failure
+        }
         if let notice = reply.notice { Output.error("sbatch: warning: \(notice)") }
         let id = reply.task.id
         let number = JobNumber.of(id)
@@ -53,6 +63,12 @@ struct Sbatch: SlurmProgram {
         }
         guard !arguments.has("wait") else { return try await wait(for: reply.task, of: job) }
         guard !job.folder.isShared else { return }
+        if let project = job.folder.project {
+            guard project.isFirstTime(for: "sbatch") else { return }
+            return Output.error(
+                "sbatch: a job has a copy of the project; once it has ended, the next squeue, sacct "
+                    + "or scontrol here brings its output and files")
+        }
         Output.error(
             "sbatch: \(job.folder.copyCause), so the job has a copy; to get "
                 + "its output and files, run there: \(FileReturn.command(for: id))")
@@ -62,6 +78,7 @@ struct Sbatch: SlurmProgram {
     /// or with 1 on any other failure.
     private func wait(for task: TaskView, of job: JobSubmission) async throws {
         let ended = try await job.end(of: task)
+        JobRecords()?.remove(task.id)
         guard ended.state != .complete else { return }
         let failed = try await JobList(job.connection).jobs(of: TaskBrief(ended), in: [.failed])
         throw ClientExit(max(1, failed.map(\.exit.code).max() ?? 1))

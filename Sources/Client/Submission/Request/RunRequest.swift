@@ -94,12 +94,12 @@ package struct RunRequest {
         }
         var plan = try await RunPlan(
             spec, files, choosesVariables: !isJob, cluster: ClusterFacts(api))
-        if let answered = plan.askAboutHome(files) {
+        if !isJob, let answered = plan.askAboutHome(files) {
             plan = try await RunPlan(
                 spec, answered, choosesVariables: !isJob, cluster: ClusterFacts(api))
         }
         plan.notices.forEach(Output.notice)
-        if let project = files.project, let given = spec.dependencies, !isJob {
+        if let project = files.project, let given = spec.dependencies {
             var steps = Steps(in: project, beside: plan.uploads, api)
             spec.dependencies = try await steps.expand(given)
             steps.notices.forEach(Output.notice)

@@ -29,7 +29,7 @@ package struct LocalUser: Sendable {
     var machine: String { HostIdentity().name }
 
     /// The folder for the records that must outlive a deleted cache.
-    var statePath: String? {
+    package var statePath: String? {
         LocalPath.base("XDG_STATE_HOME", or: ".local/state", variables).map { "\($0)/magpie" }
     }
 

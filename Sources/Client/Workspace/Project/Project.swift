@@ -4,6 +4,7 @@ import FileTrees
 import Foundation
 import Model
 import OperatingSystem
+import Secrets
 
 /// A folder with a `magpie.toml`, in which tasks behave like commands run in the local shell
 /// (`Docs/Internals/Decisions/0108`).
@@ -64,6 +65,25 @@ package struct Project: Sendable {
         return nil
     }
 
+    /// Whether Slurm's commands send jobs as `client run` does.
+    package var sendsJobs: Bool { file.options["slurm"] != nil }
+
+    /// Whether the nearest `magpie.toml` has the line `slurm = true`, also if it is invalid, or in a task.
+    package static func hasSlurmKey(above folder: String) -> Bool {
+        file(above: folder).flatMap {
+            try? TextFile(path: $0, sizeBytesMax: ProjectFile.sizeBytesMax)
+        }?
+        .lines.contains {
+            $0.text.filter { !$0.isWhitespace && !"\"'".contains($0) }.lowercased()
+                .hasPrefix("slurm=true")
+        } == true
+    }
+
+    /// The path of the nearest `magpie.toml` in or above an absolute folder.
+    package static func file(above folder: String) -> String? {
+        LocalPath(folder).ancestry.map { "\($0)/\(ProjectFile.name)" }.first(where: Files.exists)
+    }
+
     /// The path of `magpie.toml`, relative to the current folder.
     package var path: String { way(to: ProjectFile.name) }
 
@@ -103,6 +123,11 @@ package struct Project: Sendable {
         }
         return ([TaskFiles.directory] + names).joined(separator: "/")
             + (word.hasSuffix("/") ? "/" : "")
+    }
+
+    /// Where a task has a real path of the project: at that path, unless a container needs it for itself.
+    package func pathInTask(of path: String) -> String {
+        SoftwareLayout(project: top).linksProject ? path : place(of: path)
     }
 
     /// Leaves keys of `magpie.toml` out.
@@ -222,6 +247,11 @@ package struct Project: Sendable {
                 text: "# Your own settings for \(TerminalText.escaped(top))\n", to: own)
         }
         return edit.save(to: own)
+    }
+
+    /// Whether advice on a subject is still to be given in this checkout; it then counts as given.
+    package func isFirstTime(for subject: String) -> Bool {
+        !Memo.advice.add([key(for: subject)]).isEmpty
     }
 
     /// The `Memo` key for a string, specific to this checkout.

@@ -7,7 +7,7 @@ import OperatingSystem
 enum ProjectCode {
     private static let endings = [".py", ".sh", ".R", ".jl", ".js", ".smk", ".yaml", "akefile"]
     private static let folders: Set = [
-        "R", "conf", "config", "configs", "lib", "scripts", "src", "utils",
+        "R", "conf", "config", "configs", "lib", "rules", "scripts", "src", "utils", "workflow",
     ]
     /// Limits on the directory entries visited and the bytes read.
     private static let entryCountMax = 2_000

@@ -37,7 +37,7 @@ package struct ProjectFile: Sendable {
         "with": .list, "upload": .list, "download": .list, "home-path": .list,
         "no-home-path": .list,
         "env-file": .list, "follow": .flag, "with-env": .flag, "without-env": .flag,
-        "no-cache": .flag,
+        "no-cache": .flag, "slurm": .flag,
         "pull": .single, "max-parallel": .single, "max-failures": .single,
     ]) { forms, option in
         guard let key = option.projectKey else { return }
@@ -45,7 +45,7 @@ package struct ProjectFile: Sendable {
             option.flag?.valueName == nil
             ? .flag : option.isList || key == "checkpoint" ? .list : .single
     }
-    private static let sizeBytesMax = 256 << 10
+    static let sizeBytesMax = 256 << 10
 
     init() {}
 

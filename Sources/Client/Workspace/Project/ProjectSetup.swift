@@ -42,6 +42,8 @@ package struct ProjectSetup {
             delete = true
             # A job that resumes from --checkpoint also has the other files that it had written.
             checkpoint-outputs = true
+            # sbatch sends the project too, and squeue brings the files of ended jobs back.
+            slurm = true
             # Tasks may connect to other machines, if the nodes allow that.
             \(line(#"network = "outbound""#, if: !workers.isEmpty && workers.allSatisfy { $0.outbound == true }))
             # Tasks also run on nodes that cannot enforce their limits.

@@ -43,6 +43,11 @@ package struct Steps {
         "merged \(task) \(folder)"
     }
 
+    /// Whether all of a task's results have been merged into the project at `top`.
+    package static func hasMerged(_ task: String, into top: String) -> Bool {
+        UploadCacheFolder()?.origins(for: "").knows(mergeFact(of: task, in: top)) == true
+    }
+
     /// Warns if an ended task saw files that a parent had deleted without `--delete`, or lacked
     /// what a parent wrote in a data set or outside its home paths.
     package static func showLostChanges(

@@ -24,7 +24,8 @@ struct HomeSoftware {
     /// Inspects the command's programs that `choice` does not already cover.
     ///
     /// `tool` is a program such as pixi that the task itself runs. Programs in home paths go with those.
-    init(for choice: SoftwareChoice, tool: String?) {
+    /// A Slurm job also gets those that the code of its `workflow` names, since its script may only start a tool.
+    init(for choice: SoftwareChoice, tool: String?, workflow: Project? = nil) {
         programs = [tool].compactMap { $0 }
         let shell = choice.variables
         guard let home = shell["HOME"].flatMap({ LocalPath($0).resolved }), home != "/" else {
@@ -33,7 +34,12 @@ struct HomeSoftware {
         let searchPath = (shell["PATH"] ?? "").fields(separatedBy: ":").map {
             LocalPath($0).normalized
         }
-        let all = (choice.command.programs + choice.command.mentioned).distinct
+        let named = workflow.map { Self.programs(namedIn: $0, on: searchPath, in: home) } ?? []
+        let client = Files.realPath("/proc/self/exe")
+        // A job has Slurm's commands from its node.
+        let all = (choice.command.programs + choice.command.mentioned + named).distinct.filter {
+            workflow == nil || LocalPath($0).resolved != client
+        }
         let sent = (choice.folders + choice.homePaths + [choice.project].compactMap { $0 })
             .compactMap {
                 LocalPath($0).resolved
@@ -76,6 +82,22 @@ struct HomeSoftware {
             (["\(plots)/stylelib"]
             + (runsNotebooks ? ["\(home)/.local/share/jupyter/kernels"] : []))
             .filter { !LocalPath($0).entries.isEmpty }
+    }
+
+    /// The programs in the home that a shell would start for the words of a project's code.
+    private static func programs(namedIn project: Project, on searchPath: [String], in home: String)
+        -> [String]
+    {
+        let own = searchPath.filter {
+            LocalPath($0).resolved?.lies(in: home) == true
+                && PythonEnvironment(at: LocalPath($0).parent.path) == nil
+        }
+        guard let names = Set(own.flatMap(Files.names)).nonEmpty else { return [] }
+        let words = ProjectCode.text(of: project).utf8.split(
+            whereSeparator: " \t\r\n\"'`;|&<>(){}[]=:@$,".utf8.contains)
+        return names.intersection(words.lazy.compactMap { String($0) }).sorted().compactMap {
+            LocalCommand.find($0, in: project.top, searchPath: searchPath)
+        }
     }
 
     private mutating func add(

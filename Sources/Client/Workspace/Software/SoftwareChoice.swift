@@ -100,8 +100,9 @@ package struct SoftwareChoice {
             chooseForCommand(sendsEnvironment: files.here && own == nil)
             if files.here { chooseForScripts() }
             for environment in conda?.environments ?? [] { add(environment) }
-            if files.project != nil {
-                fromHome = HomeSoftware(for: self, tool: tool)
+            if let project = files.project {
+                fromHome = HomeSoftware(
+                    for: self, tool: tool, workflow: files.jobWords == nil ? nil : project)
             }
             folders += fromHome?.prefixes.distinct ?? []
             binaries += fromHome?.programs.prefix(Self.binaryCountMax) ?? []

@@ -21,6 +21,9 @@ package struct FileOptions {
     /// The value of `--apart`.
     package var apart: String?
 
+    /// For a Slurm job: the command that stands for its script when programs and paths are chosen.
+    package var jobWords: [String]?
+
     /// For a retry: whether the local copies of the checkpoint folders stay here.
     var omitsCheckpoints = false
     /// For a retry: the absolute paths in the home that count as if the command named them.

@@ -56,7 +56,9 @@ package struct RunPlan {
         if let own { shell[own.key] = own.value }
         let age = files.project == nil ? nil : try await cluster.homeRefusal()
         let isAtHome = files.project != nil && age == nil
-        if files.here, !files.withoutEnv, !hasOwnRoot,
+        if let words = files.jobWords {
+            spec.command = words
+        } else if files.here, !files.withoutEnv, !hasOwnRoot,
             let runner = try ProjectRunner(
                 given.command, in: real, variables: shell, runsTasks: isAtHome)
         {
@@ -111,6 +113,9 @@ package struct RunPlan {
             files, given: given, shell, software, choosesVariables: choosesVariables,
             hasPython: choice.python != nil, age: age, cluster)
         offers = offers(beside: choice, shell)
+        if files.jobWords != nil {
+            (self.spec.command, uploads.command) = (given.command, given.command)
+        }
     }
 
     /// Asks on a terminal about what the run would lack of the home; returns `files` with the answer.
@@ -178,7 +183,11 @@ package struct RunPlan {
             settle(in: project, files, onNodes: onNodes, age: age)
             leftBehind.dataNotices = DataPaths.notices(for: spec, in: project)
             firstNotices += leftBehind.dataNotices
-            export(shell, visible, given: given)
+            // A job has its variables by Slurm's rules, except for the folders of its programs.
+            export(
+                choosesVariables ? shell : shell.filter { ["HOME", "PATH"].contains($0.key) },
+                visible,
+                given: given)
         } else if !hasOwnRoot, !environment.contains(where: { $0.hasPrefix("PATH=") }),
             let path = NodeSoftware.searchPath(of: shell, in: onNodes)
         {

@@ -9,7 +9,7 @@ import Model
 package struct UploadPlan: Sendable {
     private(set) var sources: [PackSource] = []
     /// The task's command, with the program's path rewritten if it is outside the current folder.
-    package private(set) var command: [String]
+    package internal(set) var command: [String]
     /// The program's path in `/work`, if it is the only upload.
     ///
     /// In that case the task is submitted even if the upload fails.

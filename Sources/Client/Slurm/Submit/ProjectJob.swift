@@ -1,0 +1,40 @@
+import ControlAPI
+import JobRuntime
+import Submission
+import Workspace
+
+extension Project {
+    /// The keys of `magpie.toml` that a job leaves out, since Slurm's options say what it gets and where it starts.
+    private static let keysOfSlurm = [
+        "cpus", "memory", "gpus", "gpu-memory", "resource", "priority", "workdir",
+    ]
+
+    /// The project that sends the jobs of a folder; `nil` unless its file has `slurm = true`.
+    ///
+    /// A file that cannot be read is an error only if it has that line.
+    static func ofJobs(in folder: String) throws -> Project? {
+        guard hasSlurmKey(above: folder), var project = try find(from: folder), project.sendsJobs
+        else { return nil }
+        try project.leaveOut(keysOfSlurm)
+        return project
+    }
+}
+
+extension RunRequest {
+    /// Sends a job as `client run` would send `words`, which stand for what the job runs.
+    mutating func send(_ words: [String], from project: Project) throws {
+        try apply(project, for: .executor)
+        files.jobWords = words.nonEmpty
+    }
+}
+
+extension JobPlan.Work {
+    /// A command with the same programs and paths; empty if those are unknown.
+    var words: [String] {
+        switch self {
+        case .script(let script, let arguments, _): script.inlineCommand + arguments
+        case .step(let words), .terminal(let words): words
+        case .allocation: []
+        }
+    }
+}
