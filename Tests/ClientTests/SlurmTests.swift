@@ -93,9 +93,9 @@ import Testing
         shared: [String], isOnNode: Bool, cure: String
     ) throws {
         let call = "srun python -u -m submitit.core._submit logs"
-        #expect(SharedFolderNeed(of: try JobScript(wrapping: "# \(call)")) == nil)
-        let need = try #require(SharedFolderNeed(of: try JobScript(wrapping: call)))
         let folder = try JobFolder("/usr/lib", shared: [])
+        #expect(SharedFolderNeed(of: try JobScript(wrapping: "# \(call)"), in: folder) == nil)
+        let need = try #require(SharedFolderNeed(of: try JobScript(wrapping: call), in: folder))
         let said = failure { try need.refuse(in: folder, shared: shared, isOnNode: isOnNode) }
         #expect(said.replacing("'", with: "").contains(cure), "\(said)")
     }

@@ -69,6 +69,7 @@ struct ProjectTests {
             [ "$(client run --no-project pwd)" = / ]
             [ "$(client run --with-client client run pwd)" = / ]
             [ "$(client run --with-client sh -c 'cd ..; client run --here cat data/a.csv')" = 1 ]
+            sed -i /^slurm/d ../magpie.toml
             client slurm sbatch -W -o job.txt --wrap 'ls /work'
             grep -x where job.txt
             """#),

@@ -61,6 +61,7 @@ package enum JobRetry {
         let arguments = Array(job.command.dropFirst(2))
         let settings = (job.spec?.environment ?? []).compactMap(\.keyAndValue)
         guard let sent = settings.first(where: { $0.key == JobSetting.script.name }) else {
+            guard !arguments.isEmpty else { return JobPlan.Work.allocation.words }
             return arguments.contains("--")
                 ? Array(arguments.drop { $0 != "--" }.dropFirst()) : arguments
         }

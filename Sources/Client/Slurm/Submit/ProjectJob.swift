@@ -4,9 +4,9 @@ import Submission
 import Workspace
 
 extension Project {
-    /// The keys of `magpie.toml` that a job leaves out, since Slurm's options say what it gets and where it starts.
+    /// The keys of `magpie.toml` that a job leaves out, since Slurm's options say what it gets.
     private static let keysOfSlurm = [
-        "cpus", "memory", "gpus", "gpu-memory", "resource", "priority", "workdir",
+        "cpus", "memory", "gpus", "gpu-memory", "resource", "priority",
     ]
 
     /// The project that sends the jobs of a folder; `nil` unless its file has `slurm = true`.
@@ -24,17 +24,18 @@ extension RunRequest {
     /// Sends a job as `client run` would send `words`, which stand for what the job runs.
     mutating func send(_ words: [String], from project: Project) throws {
         try apply(project, for: .executor)
-        files.jobWords = words.nonEmpty
+        files.jobWords = words
     }
 }
 
 extension JobPlan.Work {
-    /// A command with the same programs and paths; empty if those are unknown.
+    /// A command with the same programs and paths.
     var words: [String] {
         switch self {
         case .script(let script, let arguments, _): script.inlineCommand + arguments
         case .step(let words), .terminal(let words): words
-        case .allocation: []
+        // Like any shell, it may use the active environment.
+        case .allocation: ["sh"]
         }
     }
 }

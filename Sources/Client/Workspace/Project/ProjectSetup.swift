@@ -90,7 +90,8 @@ package struct ProjectSetup {
         let plan = try await plan()
         // Mark the warnings about variables as shown, so that later runs do not repeat them.
         _ = plan.variables?.notices(in: project) { _ in false }
-        let defaults = project.file.options.sorted { $0.key < $1.key }.flatMap { key, values in
+        let options = project.file.options.filter { $0.key != "slurm" }
+        let defaults = options.sorted { $0.key < $1.key }.flatMap { key, values in
             values.flatMap { ["--\(key)", $0] }.nonEmpty ?? ["--\(key)"]
         }
         return try plan.lines(own: project.file.variables)

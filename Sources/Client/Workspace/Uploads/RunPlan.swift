@@ -19,6 +19,8 @@ package struct RunPlan {
     /// What a project's run uploads from the user's home; `nil` if the cluster is too old for that.
     private var home: HomePlan?
     private var offers: HomeOffers?
+    /// The values of the variables that the user set, and those of `--grid`.
+    private let values: [String]
     /// The notices to print.
     package private(set) var notices: [String] = []
     /// The lines that are shown only once for each project.
@@ -54,6 +56,7 @@ package struct RunPlan {
         // Apply the task's PYENV_VERSION locally, since pyenv's shims are resolved on this machine.
         let own = given.environment?.compactMap(\.keyAndValue).last { $0.key == "PYENV_VERSION" }
         if let own { shell[own.key] = own.value }
+        values = Self.values(of: given, jobWords: files.jobWords, shell: variables)
         let age = files.project == nil ? nil : try await cluster.homeRefusal()
         let isAtHome = files.project != nil && age == nil
         if let words = files.jobWords {
@@ -69,7 +72,7 @@ package struct RunPlan {
         }
         var choice = try SoftwareChoice(files, for: spec, in: real, variables: shell, tool: tool)
         if isAtHome, let project = files.project, let user = UserHome(shell) {
-            let words = ArgumentPaths.parts(of: spec.command) + Self.values(of: given)
+            let words = ArgumentPaths.parts(of: spec.command) + values
             home = HomePlan(of: project, in: user, words: words + files.mentionedPaths)
             let warning = files.withoutEnv ? nil : home?.chooseModels(shell, for: given)
             notices += [warning].compactMap { $0 }
@@ -248,9 +251,17 @@ package struct RunPlan {
         return failure
     }
 
-    /// The values of the variables that the user set, and those of `--grid`.
-    private static func values(of spec: SpecView) -> [String] {
-        (spec.environment ?? []).compactMap { $0.keyAndValue?.value }
+    /// A job has all exported variables, of which only those count that its script uses.
+    private static func values(of spec: SpecView, jobWords: [String]?, shell: [String: String])
+        -> [String]
+    {
+        let own = (spec.environment ?? []).compactMap(\.keyAndValue).filter { key, value in
+            guard let words = jobWords else { return true }
+            return !VariableNames.withheld.contains(where: key.hasPrefix)
+                && (shell[key] != value
+                    || words.contains { $0.contains("$\(key)") || $0.contains("${\(key)") })
+        }
+        return own.map(\.value)
             + (spec.grid ?? []).flatMap { $0.keyAndValue?.value.fields(separatedBy: ",") ?? [] }
     }
 
@@ -288,7 +299,7 @@ package struct RunPlan {
         (self.variables, leftBehind.exported, leftBehind.plan) = (exported, exported, uploads)
         arguments = ArgumentPaths(
             visible: visible, plan: uploads, home: shell["HOME"],
-            hasCache: spec.cacheGeneration != nil, values: Self.values(of: given),
+            hasCache: spec.cacheGeneration != nil, values: values,
             userHome: home?.home, hasParents: given.dependencies != nil)
     }
 
