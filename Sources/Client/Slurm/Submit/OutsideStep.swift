@@ -7,6 +7,7 @@ import JobRuntime
 import Model
 import OperatingSystem
 import Submission
+import Workspace
 
 /// Handles an `srun` that is called outside a job (after `salloc`, or with `--jobid`), by running
 /// it inside the job through an exec session.
@@ -55,7 +56,14 @@ enum OutsideStep {
     private static func place(of folder: JobFolder, in task: TaskView) -> String {
         let isShared = task.spec?.files == nil
         if isShared, folder.isShared { return folder.path }
-        if !isShared, let sent = task[.folder], folder.path.lies(in: sent) {
+        if task.spec?.atHome == true, let project = try? Project.find(),
+            project.top == task.spec?.resultFolder
+        {
+            return project.pathInTask(of: folder.path)
+        }
+        if !isShared, let sent = task.spec?.resultFolder ?? task[.folder],
+            folder.path.lies(in: sent)
+        {
             return "\(TaskFiles.directory)/\(LocalPath(folder.path).below(sent))"
         }
         // Fall back to /tmp, as Slurm does, rather than to the job's folder, where an `rm *` meant
