@@ -42,7 +42,8 @@ extension Connection {
     /// exec'd into.
     ///
     /// It works like `findTask`, but throws if `word` also matches another unfinished task.
-    package func onlyTask(_ word: String) async throws -> String {
+    /// With `isRoutine`, as for each `exec` of a day, it does not mention the ended tasks of that name.
+    package func onlyTask(_ word: String, isRoutine: Bool = false) async throws -> String {
         let idOrName = try Self.expanded(word)
         guard TaskID(idOrName) == nil else { return idOrName }
         guard let named = try await newestTask(named: idOrName) else {
@@ -71,8 +72,7 @@ extension Connection {
                     + ids.listed(of: ids.count + open.omittedCount)
                     + "; give an ID; see: client list --name \(word)")
         }
-        // The only unfinished task of a name is the one that is meant.
-        if byID == nil, open.items.isEmpty { named.announce() }
+        if byID == nil, !isRoutine || open.items.isEmpty { named.announce() }
         return id
     }
 

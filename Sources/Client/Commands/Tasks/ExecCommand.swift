@@ -64,7 +64,7 @@ struct ExecCommand: AsyncParsableCommand {
         let terminal = tty ? try Terminal(isRead: stdin, command: "exec") : nil
         let (task, given) = try request()
         var request = given
-        let id = try await node.onlyTask(task)
+        let id = try await node.onlyTask(task, isRoutine: true)
         func exec() async throws -> Int32 {
             do {
                 try await node.exec(
