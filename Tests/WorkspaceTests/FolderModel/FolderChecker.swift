@@ -184,8 +184,11 @@ struct FolderChecker {
     }
 
     /// A word for why a replaced file needs a backup, though it would need none otherwise.
+    ///
+    /// No task writes a `NAME.task-1`: the client removes an earlier sweep's, and keeps it for `undo`.
     private func cause(ofBackup name: String, in run: ModelRun) -> String? {
-        guard let old = before.files[name]?.text, let new = now.files[name]?.text,
+        guard !name.contains(".task-"), let old = before.files[name]?.text,
+            let new = now.files[name]?.text,
             authors[new]?.run == run.id, !name.hasPrefix("runs/"),
             run.view.isTerminal || !new.hasPrefix(old)
         else { return nil }
