@@ -35,9 +35,9 @@ struct JobRecord: Codable {
     }
 }
 
-/// The folder with a `JobRecord` for each task ID. Source: decision 137.
+/// The folder with a `JobRecord` for each task ID.
 ///
-/// `sbatch` creates a record; only the holder of the lock changes one.
+/// `sbatch` creates a record; only the holder of the lock changes one. Source: decision 137.
 struct JobRecords {
     private let folder: String
 
