@@ -48,7 +48,7 @@ import Testing
     private static let onlyWritten: Set<String> = [
         "TaskEvent", "Doctor.Finding", "Login", "APICertificate.Kept", "APITokenRecord",
         "APITokenStore", "DeviceRecord", "UnpackedTrees.Record", "GrowingFiles.Mark",
-        "WorkerRecord", "WorkerRecord.Loss", "StartRecord",
+        "WorkerRecord", "WorkerRecord.Loss", "StartRecord", "JobRecord",
         // This generic type is fuzzed as `LimitMessage`, `DataMessage` and `DestinationMessage`.
         "RegisterMessage",
         // These types decode the client's own description of its options.
@@ -72,6 +72,7 @@ import Testing
         "Client/EventsCommand": "ControlAPI.EventLines",
         "Client/InstallRecords": "",
         "Client/JobLink": "",
+        "Client/JobRecords": "",
         "Client/Login": "",
         "Client/ProjectRunner": "",
         // `ResultFile` reads only the user's own results. The parsing that it does not leave to

@@ -79,15 +79,7 @@ package struct RunPlan {
             choice.models = home?.models.parts(in: user) ?? []
         }
         var software = try Self.software(for: choice, spec.command, isNamed: files.namesSoftware)
-        // If the cluster is too old for installed folders, omit them, or fail if the user asked for
-        // them.
-        if !isAtHome, let first = software?.folders.first,
-            let refusal = try await cluster.softwareRefusal()
-        {
-            guard !files.namesSoftware else { throw Self.failure(refusal) }
-            notices.append("the environment \(first.path) is not sent: \(refusal)")
-            software = nil
-        }
+        if !isAtHome { notices += try await Self.omit(&software, ifTooNewFor: cluster, files) }
         uploads = try UploadPlan(files, for: spec, beside: software, in: folder)
         uploads.omittedEnvironment = choice.omitted
         leftBehind = LeftBehind(
@@ -245,10 +237,19 @@ package struct RunPlan {
         }
     }
 
-    private static func failure(_ refusal: String) -> ClientFailure {
-        var failure = ClientFailure(refusal, code: 125)
-        failure.consequence = "no task was submitted"
-        return failure
+    /// If the cluster is too old for installed folders, omits them, or fails if the user asked for them.
+    private static func omit(
+        _ software: inout SoftwarePlan?, ifTooNewFor cluster: ClusterFacts, _ files: FileOptions
+    ) async throws -> [String] {
+        guard let first = software?.folders.first, let refusal = try await cluster.softwareRefusal()
+        else { return [] }
+        guard !files.namesSoftware else {
+            var failure = ClientFailure(refusal, code: 125)
+            failure.consequence = "no task was submitted"
+            throw failure
+        }
+        software = nil
+        return ["the environment \(first.path) is not sent: \(refusal)"]
     }
 
     /// A job has all exported variables, of which only those count that its script uses.
