@@ -98,12 +98,15 @@ struct ExecCommand: AsyncParsableCommand {
     /// Waits while a task is queued or moves, so that `exec` may follow `run -d --sync` at once.
     private func started(_ id: String, _ node: Connection) async throws -> TaskView {
         var task = try await node.task(id)
-        var isTold = false
-        // A task whose node is lost counts as running until that node's lease expires.
-        while task.state != .running || task.waiting?.kind == "lease", !task.isTerminal {
-            if !isTold, let wait = task.shownWait {
+        var toldKinds: Set<String> = []
+        // A task counts as running while its node is away; without a quorum, it may still be reached.
+        while task.state != .running || ![nil, "no_quorum"].contains(task.waiting?.kind),
+            !task.isTerminal
+        {
+            if let wait = task.shownWait,
+                toldKinds.insert(task.state == .running ? wait.kind : "").inserted
+            {
                 Output.notice("waiting for the task to start (\(wait.reason))")
-                isTold = true
             }
             try await Task.sleep(for: .milliseconds(200))
             task = try await node.task(id)
