@@ -13,7 +13,7 @@ struct WorkflowTests {
     ]
     private static let traps = [
         "outlasts_its_poller", "shares_a_folder_with_others", "fails_without_its_files",
-        "refuses_tools_that_cannot_work",
+        "refuses_tools_that_cannot_work", "lets_a_new_job_follow_an_unpolled_one",
     ]
 
     @Test func `a job needs no shared folder`() async throws {

@@ -42,7 +42,12 @@ package struct JobFetch {
         do {
             let fetch = JobFetch(store: store, connection: try Connection(nil))
             for (task, record) in try await JobReturns(store, fetch.connection).due {
+                // Any command may print these lines, in any folder.
+                let start = lseek(STDERR_FILENO, 0, SEEK_END)
+                Output.notice("job \(JobNumber.of(task.id)), in \(Shell.quoted(record.folder)):")
+                let end = lseek(STDERR_FILENO, 0, SEEK_END)
                 try await fetch.fetch(task, record)
+                if lseek(STDERR_FILENO, 0, SEEK_END) == end { _ = ftruncate(STDERR_FILENO, start) }
             }
         } catch {
             Output.notice("cannot fetch the files of ended jobs: \(ClientFailure(error).message)")

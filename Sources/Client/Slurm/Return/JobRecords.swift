@@ -49,6 +49,9 @@ struct JobRecords {
     private static let submissionTimeMax: Duration = .seconds(600)
     /// How far this machine's clock may be ahead of the nodes'.
     private static let clockLeadMax: Duration = .seconds(86_400)
+    /// Up to this many jobs, each `sbatch` looks for ended ones.
+    private static let shallowCountMax = 100
+    private static let restMillisecondsMax: Int64 = 60_000
 
     init?() {
         guard let state = LocalUser.current.statePath else { return nil }
@@ -59,6 +62,21 @@ struct JobRecords {
 
     /// The file in which a fetch leaves its lines for the next command.
     var messagesPath: String { "\(folder)/messages" }
+
+    /// Whether `sbatch` has just looked at a deep queue, and so does not look again.
+    var isResting: Bool {
+        Files.text(restPath).flatMap { Int64($0) }.map {
+            (0...Self.restMillisecondsMax).contains($0 - WallTime.now.milliseconds)
+        } == true
+    }
+
+    private var restPath: String { "\(folder)/rest" }
+
+    /// Keeps a loop of submissions from spending more than a tenth of its time on a deep queue.
+    func rest(after look: Duration) {
+        guard ids.count > Self.shallowCountMax else { return }
+        try? Files.replace(restPath, with: Data("\((WallTime.now + look * 20).milliseconds)".utf8))
+    }
 
     /// Records a job that is about to be submitted.
     static func add(_ id: String, _ record: JobRecord) throws {

@@ -16,6 +16,10 @@ struct JobReturns: Sendable {
 
     /// How long a command waits for a fetch, which then goes on without it.
     private static let waitMax: Duration = .seconds(10)
+    /// How long `sbatch` waits for canceled jobs to end.
+    private static let stopWaitMax: Duration = .seconds(60)
+    /// How long `sbatch` waits for a fetch.
+    private static let fetchWaitMax: Duration = .seconds(3_600)
 
     /// Knows of no job.
     init() {}
@@ -40,19 +44,70 @@ struct JobReturns: Sendable {
     static func fetching(_ connection: Connection) async throws -> JobReturns {
         guard let store = JobRecords() else { return JobReturns() }
         var returns = try await JobReturns(store, connection)
-        if !returns.due.isEmpty {
+        try await returns.fetch(store)
+        return returns
+    }
+
+    /// Waits until the files of a project's ended and canceled jobs are here.
+    ///
+    /// If they came after a new job's submission, they would count as the user's edits, and stay.
+    static func settle(_ project: String, _ connection: Connection) async throws {
+        guard let store = JobRecords(), !store.isResting else { return }
+        let start = ContinuousClock.now
+        var returns = try await JobReturns(store, connection)
+        store.rest(after: .now - start)
+        while .now < start + stopWaitMax,
+            try await returns.isStopping(in: project, store, connection)
+        {
+            try await Task.sleep(for: .milliseconds(200))
+            returns = try await JobReturns(store, connection)
+        }
+        guard returns.due.contains(where: { $1.folder == project }) else { return }
+        // A fetch that is under way may not know of these jobs.
+        await awaitFetch(store)
+        try await returns.fetch(store)
+        await awaitFetch(store)
+    }
+
+    private static func awaitFetch(_ store: JobRecords) async {
+        guard await store.lock(until: .now + waitMax) == nil else { return }
+        Output.notice("waiting for the files of earlier jobs")
+        _ = await store.lock(until: .now + fetchWaitMax)
+    }
+
+    /// Fetches what is due, or starts to, and prints the lines of all fetches that are over.
+    private mutating func fetch(_ store: JobRecords) async throws {
+        if !due.isEmpty {
             let fetch = try JobFetch.start()
             _ = try await onThread {
-                Descriptor(process: fetch.id)?.awaitInput(until: .now + waitMax)
+                Descriptor(process: fetch.id)?.awaitInput(until: .now + Self.waitMax)
             }
-            returns.read(store)
+            read(store)
         }
-        if Files.exists(store.messagesPath), let lock = await store.lock(until: .now) {
-            Output.write(Files.read(store.messagesPath) ?? [], to: STDERR_FILENO)
-            unlink(store.messagesPath)
-            withExtendedLifetime(lock) {}
+        guard Files.exists(store.messagesPath), let lock = await store.lock(until: .now) else {
+            return
         }
-        return returns
+        // A tool that reads this command through a pipe would hide the lines from its user.
+        var status = stat()
+        let isPiped = fstat(STDERR_FILENO, &status) == 0 && status.st_mode & S_IFMT == S_IFIFO
+        let terminal = isPiped ? Descriptor(path: "/dev/tty", O_WRONLY) : nil
+        Output.write(Files.read(store.messagesPath) ?? [], to: terminal?.number ?? STDERR_FILENO)
+        unlink(store.messagesPath)
+        withExtendedLifetime((lock, terminal)) {}
+    }
+
+    /// Whether a job of a project was canceled, and was not known to have ended.
+    private func isStopping(in project: String, _ store: JobRecords, _ connection: Connection)
+        async throws -> Bool
+    {
+        let running = Set(
+            tasks.filter { $0.state == .running && store.record(of: $0.id)?.folder == project }.map(
+                \.id))
+        guard !running.isEmpty else { return false }
+        let now = try await connection.briefs(
+            in: [.running], submitter: try await connection.access().name, isWhole: true)
+        return now.count { running.contains($0.id) && $0.whole?.cancelRequested == false }
+            < running.count
     }
 
     /// The jobs with files to fetch, in the order in which they have ended.

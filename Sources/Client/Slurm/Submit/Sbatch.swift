@@ -41,6 +41,9 @@ struct Sbatch: SlurmProgram {
                 "sbatch: Job can start using \(job.plan.cpus * job.plan.nodeCount) processors in "
                     + "partition \(job.plan.partition)")
         }
+        if let project = job.folder.project {
+            try await JobReturns.settle(project.top, job.connection)
+        }
         var submission = try await job.request.prepare(on: job.connection).submission
         submission.isAttached = arguments.has("wait")
         if let project = job.folder.project, let id = submission.request.id {

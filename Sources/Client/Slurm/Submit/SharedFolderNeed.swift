@@ -25,6 +25,7 @@ struct SharedFolderNeed {
         Tool(
             name: "batchtools", signs: ["batchtools::doJobCollection("], isRefusedWithoutKey: true),
         Tool(name: "Nextflow", signs: ["nxf_main()", "/.exitcode"], polls: false),
+        Tool(name: "signac-flow", signs: ["set -e\nset -u\n", " run -o ", " -j "]),
         // With a storage plugin, the jobs' files go through that.
         Tool(name: "Snakemake", signs: [" -m snakemake ", " --target-jobs ", " input-output "]),
     ]

@@ -3,6 +3,7 @@ import Console
 package import ControlAPI
 import FileTrees
 import Foundation
+import Model
 import OperatingSystem
 import Synchronization
 
@@ -144,9 +145,12 @@ package struct LookupReport: Sendable {
     }
 
     private func option(_ names: [String]) -> String {
-        Self.executor != nil
-            ? "pass home_path=[\(ProjectFileEdit.list(names.map { "\(homes[0])/\($0)" }))]"
-            : "add: \(flags(names).joined(separator: " "))"
+        let paths = ProjectFileEdit.list(names.map { "\(homes[0])/\($0)" })
+        if Self.executor != nil { return "pass home_path=[\(paths)]" }
+        guard task.spec?.command.first == TaskClient.supervisor else {
+            return "add: \(flags(names).joined(separator: " "))"
+        }
+        return "put home-path = [\(paths)] into \(ProjectFile.name), and run: client init --confirm"
     }
 
     private func ask(_ all: [HomeOffer], isIntroduced: Bool, rerun: String) {
