@@ -7,6 +7,8 @@
 release=$root/.build/release
 # The unoptimised programs. A plain `swift build` has other flags, and its own folder.
 quick=$root/.build/quick/release
+# More flags for `swift build`.
+build_flags=()
 
 # Prints the build for a script that needs no optimiser: the quick one, unless only the release build exists.
 cheapest_build() {
@@ -48,7 +50,7 @@ build() {
     local scratch=${1%/*} kind=optimised products=("${@:2}")
     local flags=(
         --package-path "$root" --scratch-path "$scratch" --jobs $(($(nproc) + 1)) -c release -debug-info-format none
-        --disable-xctest
+        --disable-xctest "${build_flags[@]}"
     )
     if [ "$1" = "$quick" ]; then
         kind=unoptimised flags+=(-Xswiftc -Onone -Xcc -O0 -Xswiftc -Xfrontend -Xswiftc -disable-llvm-verify)
@@ -73,8 +75,9 @@ swift_build() {
     settings+=("SWIFT_EXEC_MANIFEST=$(toolchain)/swiftc")
     # Otherwise a library's traits get a random order in each build plan, which forces a recompile.
     settings+=(SWIFT_DETERMINISTIC_HASHING=1)
-    # With jemalloc and huge pages the compiler is about a tenth faster.
-    if PATH=$PATH:/sbin ldconfig -p 2>/dev/null | grep -F libjemalloc.so.2 >/dev/null; then
+    # With jemalloc and huge pages the compiler is about a tenth faster, but Debian's own crashes.
+    if [[ $(realpath "$(command -v swift)") != /usr/libexec/swift/* ]] &&
+        [ -z "$(LD_PRELOAD=libjemalloc.so.2 MALLOC_CONF=thp:always sh -c : 2>&1)" ]; then
         settings+=(LD_PRELOAD=libjemalloc.so.2 MALLOC_CONF=thp:always)
     fi
     # `end_with_script` kills the wrapping shell, and --pdeathsig then interrupts the build.

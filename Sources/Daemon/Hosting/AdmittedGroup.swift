@@ -22,9 +22,8 @@ struct AdmittedGroup {
 
     /// The group that a running daemon has given its socket to; it has not looked it up since.
     init?(_ name: String, ofSocket path: String) {
-        var file = stat()
-        guard lstat(path, &file) == 0 else { return nil }
-        (self.name, id) = (name, file.st_gid)
+        guard let group = Files.group(ofEntry: path) else { return nil }
+        (self.name, id) = (name, group)
     }
 
     /// The entries of `/etc/group` with this GID; `gpasswd` can change no others.

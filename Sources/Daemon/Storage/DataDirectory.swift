@@ -14,7 +14,6 @@ struct DataDirectory: ~Copyable {
 
     /// Opens the directory and locks it against other daemons.
     init(_ path: String) throws {
-        self.path = path
         guard DataDirectory.socket(in: path).utf8.count < LocalAPI.socketPathSizeBytesMax else {
             throw StartFailure(
                 "--data-dir \(path): the path is too long for the socket in it (a socket path "
@@ -22,7 +21,9 @@ struct DataDirectory: ~Copyable {
                     + "shorter one")
         }
         let made = try DataDirectory.make(path)
-        lock = try DataDirectory.lock(path)
+        let lock = try DataDirectory.lock(path)
+        self.path = path
+        self.lock = lock
         ftruncate(lock.number, 0)
         _ = lock.write("\(getpid())".utf8)
         fresh = FreshDirectory(path, made: made)

@@ -42,6 +42,9 @@ package enum Files {
     /// The UID that owns `path`; a symlink is not followed.
     package static func owner(ofEntry path: String) -> UInt32? { status(path)?.st_uid }
 
+    /// The group of a file, or of a symlink itself.
+    package static func group(ofEntry path: String) -> UInt32? { status(path)?.st_gid }
+
     /// A symbolic link's target; `nil` when the path is not a link.
     package static func linkTarget(_ path: String) -> String? {
         Descriptor.workingDirectory.linkTarget(of: FileName(path)).map {

@@ -52,10 +52,12 @@ final class ExecSession: SessionEndpoint {
     }
 
     private func spawn() throws(RunnerError) -> SessionPump.Ends {
-        let arguments =
-            oci.priorityOptions + ["--here", oci.configuration.runtime] + oci.options
-            + ["--log", file("log"), "exec", "--process", file("json"), "--pid-file", file("pid")]
-            + (program.terminal == nil ? [] : ["--console-socket", file("sock")]) + ["\(paths.id)"]
+        var arguments = oci.priorityOptions + ["--here", oci.configuration.runtime] + oci.options
+        arguments += [
+            "--log", file("log"), "exec", "--process", file("json"), "--pid-file", file("pid"),
+        ]
+        if program.terminal != nil { arguments += ["--console-socket", file("sock")] }
+        arguments.append("\(paths.id)")
         var invocation = Invocation(
             helper: oci.configuration.launcher, arguments, environment: oci.environment)
         guard program.terminal == nil else { return try startWithTerminal(&invocation) }

@@ -19,13 +19,13 @@ struct VisiblePaths: Sendable {
         onNodes: [String] = []
     ) {
         (self.project, self.software) = (project, software)
-        provided =
-            SoftwareLayout.systemFolders + ["/dev", "/proc", "/sys"] + onNodes
-            + DataPaths.all(of: spec)
-            + (spec.volumes ?? []).compactMap {
-                try? LocalPath(Quantities.volume($0).target).normalized
-            }
-            + (spec.container.tmpfs ?? []).compactMap { $0.fields(separatedBy: ":").first }
+        var paths = SoftwareLayout.systemFolders + ["/dev", "/proc", "/sys"] + onNodes
+        paths += DataPaths.all(of: spec)
+        paths += (spec.volumes ?? []).compactMap {
+            try? LocalPath(Quantities.volume($0).target).normalized
+        }
+        paths += (spec.container.tmpfs ?? []).compactMap { $0.fields(separatedBy: ":").first }
+        provided = paths
         onlyBelow = spec.image == nil && spec.rootfs == nil ? nil : home
     }
 

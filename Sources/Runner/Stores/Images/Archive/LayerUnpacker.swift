@@ -42,7 +42,11 @@ struct LayerUnpacker: ~Copyable {
     init(
         root path: String, limits: ImageLimits, node: RootlessUser? = .current
     ) throws(ImageError) {
-        let root = try Descriptor(path, O_DIRECTORY, to: "open")
+        // Debian's Swift 6.2 crashes on a noncopyable type that throws while it is half set.
+        self.init(try Descriptor(path, O_DIRECTORY, to: "open"), limits, node)
+    }
+
+    private init(_ root: Descriptor, _ limits: ImageLimits, _ node: RootlessUser?) {
         self.root = root
         parent = root
         self.node = node
