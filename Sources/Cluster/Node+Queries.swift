@@ -57,6 +57,9 @@ extension Node {
         }?.name
     }
 
+    /// The architectures of the nodes that run tasks.
+    package var architectures: [Architecture] { Architecture.offered(by: membership.members) }
+
     /// Whether every member supports a feature level.
     package func isOpen(_ level: FeatureLevel) -> Bool { content.features.isOpen(level) }
 

@@ -134,6 +134,10 @@ package struct FeatureGate: Sendable {
     /// files, since an older node would start it without them.
     package mutating func noteRequeuedFiles() -> [Action] { raiseFloor(to: .release8) }
 
+    /// Raises the feature level required to join once an image is not for x86-64, since an older
+    /// node cannot read its name.
+    package mutating func noteForeignImage() -> [Action] { raiseFloor(to: .release8) }
+
     private mutating func raiseFloor(to level: FeatureLevel) -> [Action] {
         guard floor < level, let index = Self.floors.firstIndex(of: level) else { return [] }
         floor = level
@@ -175,6 +179,7 @@ extension TaskSpec {
     /// The feature level that a node needs to understand the task.
     package var requiredFeatures: FeatureLevel {
         guard !syncsEdits, !checkpointsOutputs else { return .release8 }
+        guard architecture == nil, askedArchitecture == nil else { return .release8 }
         guard !isHeld, firstSince == nil, resources.gpuMebibytes == 0 else { return .release7 }
         guard !livesAtHome, homePaths.isEmpty, data.isEmpty else { return .release6 }
         guard onPartition != .pause, grid.isEmpty, !replacesInWords else { return .release5 }

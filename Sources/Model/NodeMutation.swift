@@ -168,6 +168,8 @@ package enum NodeMutation: String, MutationSwitch {
     case ignoresBusyGPUs
     /// Claims tasks despite a machine fault that prevents running them.
     case ignoresMachineFaults
+    /// Claims tasks that need another architecture.
+    case ignoresArchitecture
     /// Treats a data set's tree as unreferenced, so that it may be deleted.
     case forgetsDataSets
     /// Drops its copy of a data set to make room, although fewer than two other nodes have one.

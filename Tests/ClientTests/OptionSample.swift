@@ -176,6 +176,19 @@ struct OptionSample: CustomTestStringConvertible, Sendable {
                 client run --gpu-memory 8G true
                 """#),
         OptionSample(
+            testDescription: "an architecture",
+            request: #"""
+                {"command":["true"],"arch":"arm64","local_arch":"aarch64","local_programs":"x86_64"}
+                """#,
+            wire: "LQEGAQR0cnVlBQVkgICAIAYCgAQIAQELBYCQ38BKOwEHlQEBAZYBAgEBlwEBAA==",
+            shown: #"""
+                {"arch":"aarch64","command":["true"],"cpus":0.1,"grace_seconds":10,\#
+                "local_arch":"aarch64","local_programs":"x86_64","memory":67108864,\#
+                "network":"none","on_partition":"rerun","pids":4096,\#
+                "restart":"on-node-loss","unnamed_limits":["cpus","memory","pids"]}
+                """#,
+            line: "client run --arch aarch64 true"),
+        OptionSample(
             testDescription: "a low priority",
             request: #"""
                 {"command":["true"],"priority":-5}

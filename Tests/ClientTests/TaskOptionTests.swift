@@ -55,6 +55,9 @@ import Testing
         // Ignore these fields too, which depend on the current folder.
         (again.localFolder, again.localOptions) = (spec.localFolder, spec.localOptions)
         again.replacesInWords = spec.replacesInWords
+        (again.localArchitecture, again.programArchitecture) = (
+            spec.localArchitecture, spec.programArchitecture
+        )
         #expect(again == spec)
     }
 
@@ -90,7 +93,7 @@ import Testing
         let setByNodes = [
             "account", "dataHolders", "retried", "scheduleRole", "sketches", "submitter",
             "submittingTask", "parallelCeiling", "accountName", "memoryCapBytes",
-            "hasTrustedSubmitter", "unknownFields", "replaced",
+            "hasTrustedSubmitter", "unknownFields", "replaced", "architecture",
         ]
         // The API omits software digests, so these samples can't set `software`;
         // `SoftwareUploadTests` covers it.

@@ -101,7 +101,7 @@ import Testing
         (node.reserved, node.used) = (AmountView(.zero), AmountView(.zero))
         (node.drain, node.problems) = (DrainView(state: "drained"), [])
         node.store = StoreView(usedBytes: 1, unfetchedBytes: 1, budgetBytes: 1, freeBytes: 1)
-        (node.outbound, node.limits, node.gpus) = (true, true, [])
+        (node.outbound, node.limits, node.gpus, node.arch) = (true, true, [], "a")
         var gpu = GPUReading(Device(resource: "gpu", name: "a/gpu=0"), model: "m")
         (gpu.memoryBytes, gpu.usedBytes, gpu.percent, gpu.outsiders) = (1, 1, 1, "o")
         gpu.idleSeconds = 60
@@ -147,7 +147,8 @@ import Testing
                     rank: 0))
                 == schema("LogFrame"))
         #expect(try keys(PruneReply(removed: [], bytes: 1)) == schema("Pruned"))
-        let pull = PullRequest(reference: "r", name: "n", credentials: "c", authority: "a")
+        var pull = PullRequest(reference: "r", name: "n", credentials: "c", authority: "a")
+        pull.arch = "a"
         #expect(try keys(pull) == schema("Pull"))
         var spec = SpecView(command: ["a"])
         (spec.environment, spec.volumes, spec.constraints) = ([], [], [])

@@ -164,9 +164,11 @@ import TreeFixtures
         outputs.kept = kept
         var snapshot = SnapshotRequest(path: "p", attempt: 1, follow: true, inputs: true)
         snapshot.lookups = true
+        var blobs = BlobList(digests: [], software: true, home: true)
+        blobs.architectures = []
         let values: [String: any Encodable] = [
             "KeptFiles": kept, "Tree": tree,
-            "BlobList": BlobList(digests: [], software: true, home: true),
+            "BlobList": blobs,
             "Snapshot": snapshot,
             "Outputs": outputs,
             "TreeCopy": TreeCopyRequest(ack: "2"),

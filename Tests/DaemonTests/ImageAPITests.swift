@@ -19,9 +19,11 @@ import Testing
             #expect(try keys == APIDescriptionTests().schema(name), "\(name)")
         }
         var image = ImageView(name: "n", digest: "d", size: 1, node: "i", named: "t", present: true)
-        (image.copies, image.notice, image.owner) = (1, "n", "o")
+        (image.copies, image.notice, image.owner, image.arch) = (1, "n", "o", "a")
         try check(image, "Image")
-        try check(ImageLookup(digest: "d", registry: "r"), "ImageLookup")
+        var lookup = ImageLookup(digest: "d", registry: "r")
+        lookup.arch = "a"
+        try check(lookup, "ImageLookup")
         let error = ErrorBody(code: "c", message: "m").error
         let frame = PullFrame(bytes: 1, total: 1, notice: "n", image: image, error: error)
         try check(frame, "PullFrame")

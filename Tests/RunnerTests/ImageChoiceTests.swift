@@ -37,7 +37,7 @@ import Testing
         let layout = try bench.layout(
             "layout", images: [("other", Self.platform("", "s390x"))] + images)
         let index = try ImageIndex(Files.read("\(layout)/index.json") ?? [], limits: ImageLimits())
-        let chosen = try? index.choose(tag: "latest", variants: ["v2", "v3"])
+        let chosen = try? index.choose(tag: "latest", for: Platform(variants: ["v2", "v3"]))
         #expect(chosen == best.flatMap(offered.firstIndex).map { index.entries[$0 + 1] })
     }
 

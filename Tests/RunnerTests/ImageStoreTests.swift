@@ -35,6 +35,31 @@ import Testing
         #expect(bench.contents().filter { $0.hasPrefix("/work") }.isEmpty)
     }
 
+    @Test(arguments: Architecture.allCases)
+    func `an image has its own architecture, if nodes have that`(kind: Architecture) async throws {
+        let bench = try ImageBench()
+        let (own, other) = kind == .amd64 ? ("076", "267") : ("267", "076")
+        try bench.shell(
+            """
+            mkdir -p root/bin && cd root/bin
+            for name in emulator:\(other) ls:\(own) sh:\(own); do
+                printf "\\177ELF%14s\\\\${name#*:}\\000" '' >${name%:*}
+            done
+            chmod +x *
+            """)
+        let layout = try bench.layout("layout", layers: [Self.small], architecture: kind.imageName)
+        for path in ["\(bench.path)/root", layout] {
+            let image = try await bench.store.import(
+                path, as: imageName("a"), for: Architecture.allCases)
+            #expect(try await bench.store.architecture(of: image) == kind)
+        }
+        let error = await #expect(throws: ImageError.self) {
+            try await bench.store.import(
+                layout, as: imageName("b"), for: Architecture.allCases.filter { $0 != kind })
+        }
+        #expect(error?.code == .otherPlatform)
+    }
+
     @Test func `a directory becomes an image, the same one each time`() async throws {
         let bench = try ImageBench()
         try bench.shell(

@@ -57,6 +57,7 @@ extension World {
         guard !isStudy, let job = job(owning: id.task) else { return }
         treeChecker.noteCreation(of: id)
         checkSoftware(of: spec, id, on: machine)
+        checkArchitecture(of: job, id, on: machine)
         checkData(of: spec, id, job, on: machine)
         guard !inputs(of: job).allSatisfy(machine.blobs.has) else { return }
         checker.fail("\(machine.name) created \(id) without its inputs", at: now)

@@ -66,10 +66,12 @@ struct RankWorkload {
 
     /// Turns some tasks into multi-node tasks; in many of them, each rank needs most of a node's
     /// resources.
-    mutating func equip(_ job: inout Job, for scenario: Scenario) {
+    ///
+    /// `nodeCount` machines have the same architecture.
+    mutating func equip(_ job: inout Job, for scenario: Scenario, nodeCount: Int) {
         let share = Self.countPerNode * Double(scenario.nodeCount) / Double(scenario.taskCount)
         guard isOn, job.spec.array == nil, random.happens(min(share, 0.6)) else { return }
-        let most = min(Self.nodeCount(for: job.spec, among: scenario.nodeCount), Self.countMax)
+        let most = min(nodeCount, Self.countMax)
         let count = 1 + max(random.index(below: most), random.index(below: most))
         job.spec.ranks = RankSpec(count: count, hasLauncher: random.happens(0.25))
         (job.spec.isPreemptible, job.spec.onPartition) = (false, .rerun)
@@ -81,13 +83,5 @@ struct RankWorkload {
             job.spec.command[...1] = ["mpi", "\(seconds)", "\(random.index(below: 4 * count))"]
         }
         for number in 1..<count { owners[RankNames(task: job.id).id(of: number)] = job.id }
-    }
-
-    /// How many of `count` machines can certainly run a task.
-    ///
-    /// One machine may have a different CPU architecture, so it is excluded if the task needs a
-    /// specific architecture.
-    static func nodeCount(for spec: TaskSpec, among count: Int) -> Int {
-        spec.software?.architecture == nil ? count : max(count - 1, 1)
     }
 }

@@ -19,7 +19,9 @@ struct SoftwareWorkload {
     /// Whether some tasks in the run upload installed folders.
     private(set) var isOn = false
     /// The one machine whose architecture differs from the others', if any.
-    private var foreigner: Int?
+    private(set) var foreigner: Int?
+    /// The architecture on which each task first had a container.
+    var architectures: [TaskID: String] = [:]
     /// The system files that each machine still lacks, by machine index.
     private var lacking: [Int: [String]] = [:]
     /// The earliest time at which a daemon may be granted a task, if the daemon lacked the task's
@@ -68,6 +70,11 @@ struct SoftwareWorkload {
         software.systemFiles = Self.files.filter { _ in random.happens(0.3) }
         spec.software = software
         spec.files = spec.files ?? TaskFiles(inputs: nil)
+    }
+
+    /// Lets some tasks come from a machine like the foreigner.
+    mutating func equipSubmitter(of spec: inout TaskSpec) {
+        if foreigner != nil, random.happens(Self.taskShare) { spec.localArchitecture = .arm64 }
     }
 
     /// Installs system files that a machine lacks: occasionally one file if `duringFaults`,

@@ -162,7 +162,9 @@ extension World {
     func plan(_ job: Job, at due: Int64) -> Int {
         var job = job
         sharing.equip(&job.spec, for: scenario)
-        ranks.equip(&job, for: scenario)
+        ranks.equip(
+            &job, for: scenario, nodeCount: scenario.nodeCount - (software.foreigner == nil ? 0 : 1)
+        )
         parts.equip(&job.spec)
         pauses.equip(&job.spec, for: scenario)
         equipMembers(of: &job, at: due)
@@ -243,6 +245,7 @@ extension World {
         }
         if scenario.features >= .files { files.equip(&spec, scale: scenario.fileScale) }
         software.equip(&spec, &files.library)
+        if scenario.features >= .release8, !isRollingUpgrade { software.equipSubmitter(of: &spec) }
         data.equip(&spec)
         checkpoints.equip(&spec)
         return spec

@@ -1,5 +1,6 @@
 import Gossip
 import Lock
+import Model
 
 /// A timer, tagged with the component that set it.
 ///
@@ -48,6 +49,10 @@ extension Node {
 
     mutating func images(_ event: ImageEvent) {
         content.images.handle(event, at: now) { effects.append(.images($0)) }
+        if content.images.catalog.hasForeignImage, content.features.floor < .release8 {
+            perform(content.features.noteForeignImage())
+            membership.requiredFeatures = requiredFeatures
+        }
         drainEffects()
     }
 

@@ -48,8 +48,17 @@ extension Node {
             perform(try dispatcher.changeLimits(change, for: id, admission))
         case .usageTotals(let period): try surveyUsage(in: period, for: id)
         case .acceptGPUs(let node): acceptGPUs(of: node, for: id)
-        case .nameImage(let name, let digest, let size, let author):
-            images(.name(id, name, digest, sizeBytes: size, wall: wallTime, by: author))
+        case .nameImage(let name, let digest, let size, let author, let kind):
+            if kind != .amd64,
+                let refusal = content.features.refusal(
+                    of: .release8, to: "store images for \(kind)")
+            {
+                throw refusal
+            }
+            images(
+                .name(
+                    id, name, digest, sizeBytes: size, wall: wallTime, by: author,
+                    architecture: kind))
         case .copyImage(let name): images(.copy(id, name))
         case .copyTree(let tree, let ack):
             let copies = ack.copies(among: membership.members)

@@ -71,7 +71,9 @@ package enum NodeRequest: Sendable {
     /// is `nil`.
     ///
     /// Answered by `accepted` once the change is on this node's disk.
-    case nameImage(ImageName, ImageDigest?, sizeBytes: UInt64, by: CatalogAuthor? = nil)
+    case nameImage(
+        ImageName, ImageDigest?, sizeBytes: UInt64, by: CatalogAuthor? = nil,
+        architecture: Architecture = .amd64)
     /// Wait until a second node has stored this image name and its image; answered by
     /// `imageCopies`, even if copying stalls.
     case copyImage(ImageName)

@@ -14,6 +14,8 @@ package struct ImageEntry: Hashable, Sendable {
     package var node: NodeID
     /// The submitter who made the change; `nil` if it came through an older node.
     package var owner: String?
+    /// The architecture for which the image is built.
+    package var architecture = Architecture.amd64
 
     /// The highest valid timestamp of a catalog entry, so that increments cannot overflow.
     static let stampMax: UInt64 = 1 << 56
@@ -28,6 +30,9 @@ package struct ImageEntry: Hashable, Sendable {
             return other.digest.map { digest > $0 } ?? true
         }
         if sizeBytes != other.sizeBytes { return sizeBytes > other.sizeBytes }
+        if architecture != other.architecture {
+            return architecture.rawValue > other.architecture.rawValue
+        }
         // Older nodes relay an entry without its owner, so prefer the copy that has an owner.
         guard let owner else { return false }
         return other.owner.map { owner > $0 } ?? true
@@ -51,6 +56,8 @@ package struct ImageCatalog: RegisterMap, Hashable, Sendable {
     private(set) var fingerprint: UInt64 = 0
     /// The fingerprint including owners; it equals `fingerprint` while no name has an owner.
     private(set) var fingerprintWithOwners: UInt64 = 0
+    /// Whether a row has had another architecture than x86-64.
+    package private(set) var hasForeignImage = false
 
     /// The maximum number of image names, including removed ones.
     static let namesMax = 16_384
@@ -83,6 +90,13 @@ package struct ImageCatalog: RegisterMap, Hashable, Sendable {
         guard let digest = name.digest else { return nil }
         return entries.filter { $0.value.digest == digest }.min { $0.key < $1.key }
             .map { Row(name: $0.key, entry: $0.value) }
+    }
+
+    /// The architecture of an image that had this name; `nil` if it has no name any more.
+    package func architecture(of digest: ImageDigest, named name: ImageName) -> Architecture? {
+        if let entry = resolve(name)?.entry, entry.digest == digest { return entry.architecture }
+        return entries.filter { $0.value.digest == digest }.min { $0.key < $1.key }?.value
+            .architecture
     }
 
     /// The equivalent spellings of an image name that currently map to an image.
@@ -122,6 +136,7 @@ package struct ImageCatalog: RegisterMap, Hashable, Sendable {
             return false
         }
         entries[row.name] = row.entry
+        if row.entry.architecture != .amd64 { hasForeignImage = true }
         toggleInFingerprints(row)
         return true
     }
@@ -139,11 +154,14 @@ package struct ImageCatalog: RegisterMap, Hashable, Sendable {
     }
 }
 
-/// The encoding that every release can read, without the owner; see `ImageMessage.ownedRows`.
+/// The encoding without the owner; see `ImageMessage.ownedRows`.
+///
+/// The byte after the name is 0 without an image, and else 1 plus the architecture. So every release
+/// can read a row for x86-64.
 extension ImageCatalog.Row: WireCodable {
     package func encode(into writer: inout ByteWriter) {
         name.encode(into: &writer)
-        writer.bool(entry.digest != nil)
+        writer.byte(entry.digest == nil ? 0 : 1 + entry.architecture.rawValue)
         entry.digest?.encode(into: &writer)
         writer.varint(entry.sizeBytes)
         writer.varint(entry.stamp)
@@ -153,10 +171,13 @@ extension ImageCatalog.Row: WireCodable {
     /// Decodes a row, checking each field's bounds.
     package init(from reader: inout ByteReader) throws(CodecError) {
         name = try ImageName(from: &reader)
-        let digest = try reader.bool() ? try ImageDigest(from: &reader) : nil
+        let mark = try reader.byte()
+        guard let architecture = Architecture(rawValue: max(mark, 1) - 1) else { throw .malformed }
+        let digest = mark > 0 ? try ImageDigest(from: &reader) : nil
         let sizeBytes = try reader.varint()
         let stamp = try reader.varint(max: ImageEntry.stampMax)
         entry = ImageEntry(
             digest: digest, sizeBytes: sizeBytes, stamp: stamp, node: try NodeID(from: &reader))
+        entry.architecture = architecture
     }
 }

@@ -10,7 +10,7 @@ package enum ImageEvent {
     /// Name an image in this node's store, or remove a name.
     case name(
         RequestID, ImageName, ImageDigest?, sizeBytes: UInt64, wall: WallTime,
-        by: CatalogAuthor? = nil)
+        by: CatalogAuthor? = nil, architecture: Architecture = .amd64)
     /// A client asks to wait until a second node stores this image name and its image.
     case copy(RequestID, ImageName)
     /// A container needs the image here.
@@ -114,7 +114,7 @@ package struct ImageReplica: Sendable {
             received(message, from: peer, at: now, emit: emit)
         case .store(let event):
             store(event, at: now, emit: emit)
-        case .name(let request, let name, let digest, let sizeBytes, let wall, let author):
+        case .name(let request, let name, let digest, let sizeBytes, let wall, let author, let kind):
             if let refusal = author.flatMap({ catalog.refusal(ofChanging: name, by: $0) }) {
                 // Two users may pull the same image at once; the first keeps ownership.
                 let isSame = digest != nil && catalog.resolve(name)?.entry.digest == digest
@@ -123,7 +123,7 @@ package struct ImageReplica: Sendable {
             var entry = ImageEntry(
                 digest: digest, sizeBytes: sizeBytes, stamp: UInt64(clamping: wall.milliseconds),
                 node: node)
-            entry.owner = author?.name
+            (entry.owner, entry.architecture) = (author?.name, kind)
             self.name(request, name, entry, at: now, emit: emit)
         case .copy(let request, let name):
             guard let row = catalog.resolve(name) else {

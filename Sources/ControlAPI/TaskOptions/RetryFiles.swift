@@ -9,7 +9,7 @@ package struct RetryFiles: Hashable, Sendable {
     /// The accepted JSON keys, spelled as in a task's spec.
     package static let fieldNames: Set<String> = [
         "command", "environment", "files", "software", "home_paths", "local_commit",
-        "local_changes",
+        "local_changes", "local_programs",
     ]
 
     static let options = TaskOption.all.filter { fieldNames.contains($0.key) }
@@ -44,7 +44,7 @@ package struct RetryFiles: Hashable, Sendable {
         }
         (spec.files, spec.software, spec.homePaths) = (new.files, new.software, new.homePaths)
         (spec.localCommit, spec.hasLocalChanges) = (new.localCommit, new.hasLocalChanges)
-        spec.dataHolders = []
+        (spec.dataHolders, spec.programArchitecture) = ([], new.programArchitecture)
         try view.checkCombinations(in: spec)
         try view.checkData(in: spec)
     }

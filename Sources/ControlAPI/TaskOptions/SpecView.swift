@@ -48,6 +48,12 @@ package struct SpecView: Hashable, Sendable {
     package var graceSeconds: Double?
     /// Labels that a node must have.
     package var constraints: [String]?
+    /// The CPU architecture that the task's nodes must have, or `any`.
+    package var arch: String?
+    /// The architecture of the submitter's machine.
+    package var localArch: String?
+    /// The architecture of the ELF files among the inputs.
+    package var localPrograms: String?
     /// The task's inputs in `/work`, and which outputs are kept.
     package var files: FilesView?
     /// The paths, on the submitter's machine, of the folder that was uploaded as `/work`.

@@ -10,7 +10,7 @@ package struct TaskOption: Sendable {
     package static let all =
         SpecView.options + SpecView.rankOptions + SpecView.queueOptions + SpecView.checkpointOptions
         + SpecView.dataOptions + SpecView.localFolderOptions + SpecView.memberOptions
-        + ContainerView.options
+        + SpecView.architectureOptions + ContainerView.options
 
     /// A property of `SpecView`, which is `nil` when the option is absent.
     package typealias Field<JSON> = any WritableKeyPath<SpecView, JSON?> & Sendable

@@ -106,6 +106,8 @@ package struct BlobList: Codable, Hashable, Sendable {
     package var software: Bool?
     /// In a request: whether the upload is for `SpecView.atHome`, which older nodes refuse.
     package var home: Bool?
+    /// In the reply to an empty list: the architectures of the nodes that run tasks.
+    package var architectures: [String]?
 
     /// The most digests in one request.
     package static let countMax = 4_096

@@ -6,6 +6,8 @@ package struct ImageView: Codable, Hashable, Sendable {
     package var digest: String
     /// The image's total size in bytes.
     package var size: UInt64
+    /// The architecture for which the image is built; `nil` from an older version.
+    package var arch: String?
     /// The node on which the image was given this name.
     package var node: String
     /// The submitter who named the image; `nil` from an older version.
@@ -41,9 +43,11 @@ package struct PullRequest: Codable, Hashable, Sendable {
     package var credentials: String?
     /// The registry's CA certificate in PEM; the system's CAs by default.
     package var authority: String?
+    /// The architecture to pull for; by default one that the nodes have.
+    package var arch: String?
 
     enum CodingKeys: String, CodingKey, CaseIterable {
-        case reference, name, credentials, authority
+        case reference, name, credentials, authority, arch
     }
 
     package init(
@@ -61,6 +65,8 @@ package struct PullRequest: Codable, Hashable, Sendable {
 package struct ImageLookup: Codable, Hashable, Sendable {
     /// The image digest that the requested name resolves to in the cluster, if any.
     package var digest: String?
+    /// The architecture of that image; `nil` from an older version.
+    package var arch: String?
     /// The registry the node would pull from, `HOST[:PORT]`, for choosing credentials.
     package var registry: String
 

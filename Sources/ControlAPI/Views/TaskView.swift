@@ -317,6 +317,8 @@ package struct NodeView: Codable, Hashable, Sendable {
     package var incarnation: UInt64
     /// The software version.
     package var version: String
+    /// The CPU architecture, as `uname -m` prints it; absent from an older node.
+    package var arch: String?
     /// The node's labels.
     package var labels: [String]
     /// When the node was evicted, by the evicting member's clock.

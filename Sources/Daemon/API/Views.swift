@@ -166,7 +166,7 @@ extension NodeView {
         evictedBy = node.eviction.map { $0.authorName ?? "\($0.author)" }
         drain = node.drain.map(DrainView.init)
         (outbound, limits) = (node.allowsOutbound, node.enforcesLimits)
-        problems = node.problems?.map(\.rawValue)
+        (problems, arch) = (node.problems?.map(\.rawValue), node.architecture)
     }
 }
 

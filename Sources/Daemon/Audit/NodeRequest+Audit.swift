@@ -37,7 +37,7 @@ extension NodeRequest {
             ]
         case .forget(let node), .evict(let node, _), .drain(let node, _), .acceptGPUs(let node):
             [("node", "\(node)")]
-        case .nameImage(let name, let digest, _, _):
+        case .nameImage(let name, let digest, _, _, _):
             [("image", "\(name)"), ("digest", digest?.description)]
         case .changeLimits(let change): change.auditDetails
         case .changeData(let change): change.auditDetails

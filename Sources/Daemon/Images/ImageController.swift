@@ -40,11 +40,12 @@ struct ImageController: Sendable {
 
     func lookUp(_ context: APIContext) async throws -> Response {
         let name = try name(in: context)
-        let digest = try await driver.read { $0.image(named: name)?.digest }
-        return try .json(
-            ImageLookup(
-                digest: digest?.description,
-                registry: RegistryHost(of: name, default: defaultRegistry).description))
+        let entry = try await driver.read { $0.image(named: name) }
+        var lookup = ImageLookup(
+            digest: entry?.digest?.description,
+            registry: RegistryHost(of: name, default: defaultRegistry).description)
+        lookup.arch = entry?.architecture.description
+        return try .json(lookup)
     }
 
     private func name(in context: APIContext) throws -> ImageName {
@@ -84,15 +85,33 @@ struct ImageController: Sendable {
         let name = try name(in: context)
         guard name.digest == nil else { throw Self.digestIsNoName }
         try await authorize(changing: name, by: context.caller)
+        let kinds = try await architectures(for: name)
         let pieces = context.request.body.map { Array($0.readableBytesView) }
         let image = try await imageWork {
             try await store.withUpload(
                 of: pieces, sizeBytesMax: UInt64(APIPaths.importSizeBytesMax)
             ) { path in
-                try await store.import(path, as: name)
+                try await store.import(path, as: name, for: kinds)
             }
         }
         return try .json(try await announce(image, as: name, context), status: .created)
+    }
+
+    /// The architectures that a new image may have, best first; a name keeps its own if it can.
+    private func architectures(for name: ImageName, asked: String? = nil) async throws
+        -> [Architecture]
+    {
+        if let asked {
+            guard let kind = Architecture(asked) else {
+                throw InvalidInput(field: "arch", "\(asked) is not valid; use x86_64 or aarch64")
+            }
+            return [kind]
+        }
+        let (offered, former) = try await driver.read {
+            ($0.architectures, $0.image(named: name)?.architecture)
+        }
+        let first = [former ?? .current].filter(offered.contains)
+        return first + offered.filter { !first.contains($0) }
     }
 
     /// The error for naming an image `NAME@DIGEST`, which only registry pulls may use.
@@ -112,6 +131,7 @@ struct ImageController: Sendable {
             throw Self.digestIsNoName
         }
         try await authorize(changing: name, by: context.caller)
+        let kinds = try await architectures(for: name, asked: body.arch)
         var access = RegistryAccess()
         access.credentials = body.credentials
         access.authority = body.authority
@@ -119,7 +139,7 @@ struct ImageController: Sendable {
         let pull = { @Sendable [access] (monitor: PullMonitor) async throws -> ImageView in
             let image = try await imageWork {
                 try await store.pull(
-                    reference, access: access, as: name, monitor: monitor)
+                    reference, access: access, as: name, for: kinds, monitor: monitor)
             }
             return try await announce(image, as: name, context)
         }
@@ -171,8 +191,10 @@ struct ImageController: Sendable {
         defer { store.letGo(image) }
         let here = try await imageWork { try await store.list() }
         let sizeBytes = here.first { $0.digest == image }?.sizeBytes ?? 0
+        let kind = try await imageWork { try await store.architecture(of: image) }
         try await driver.ask(
-            .nameImage(name, image, sizeBytes: sizeBytes, by: context.caller.author),
+            .nameImage(
+                name, image, sizeBytes: sizeBytes, by: context.caller.author, architecture: kind),
             audit: context.audit)
         let entry = try await driver.read { $0.image(named: name) }
         guard let entry, let digest = entry.digest,
@@ -224,6 +246,6 @@ extension ImageView {
             name: "\(name)", digest: "\(digest)", size: entry.sizeBytes, node: "\(entry.node)",
             named: Quantities.text(WallTime(milliseconds: Int64(clamping: entry.stamp))),
             present: isHere)
-        owner = entry.owner
+        (owner, arch) = (entry.owner, entry.architecture.description)
     }
 }

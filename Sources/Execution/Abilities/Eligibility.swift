@@ -11,6 +11,7 @@ package struct Eligibility: Sendable {
     private let labels: [String]
     private let capacity: Resources
     private let faults: [MachineFault]
+    private let architecture: String?
     /// This node's feature level; `nil` for a peer, whose supported fields are unknown.
     private let features: FeatureLevel?
 
@@ -22,12 +23,15 @@ package struct Eligibility: Sendable {
         )
         features = configuration.features
         faults = configuration.mutation.isOn(.ignoresMachineFaults) ? [] : configuration.faults
+        architecture =
+            configuration.mutation.isOn(.ignoresArchitecture) ? nil : abilities.architecture
     }
 
     private init(_ member: NodeMetadata, assuming assumption: Bool) {
         abilities = NodeAbilities(member, assuming: assumption)
         (name, labels, capacity) = (member.name, member.labels, member.capacity)
         (features, faults) = (nil, member.report?.faults ?? [])
+        architecture = abilities.architecture
     }
 
     /// Why this node can't run the task; `nil` when it can.
@@ -62,6 +66,13 @@ package struct Eligibility: Sendable {
     /// Whether a member's metadata allows it to run the task.
     package static func mayRun(_ spec: TaskSpec, on member: NodeMetadata) -> Bool {
         reasons(against: spec, on: member).isEmpty
+    }
+
+    /// Whether a member could run the task once its drain and its faults are over.
+    package static func couldRun(_ spec: TaskSpec, on member: NodeMetadata) -> Bool {
+        Eligibility(member, assuming: true).reasons(against: spec).allSatisfy {
+            if case .faulty = $0 { true } else { false }
+        }
     }
 
     /// Whether a member accepts tasks, ignoring any drain.
@@ -124,9 +135,10 @@ package struct Eligibility: Sendable {
     }
 
     private func checkSoftware(_ spec: TaskSpec) -> [Ineligibility] {
-        if let wanted = spec.software?.architecture, let own = abilities.architecture, own != wanted
-        {
-            return [.otherArchitecture(own, wanted: wanted)]
+        if let architecture, let wanted = spec.requiredArchitecture, architecture != wanted {
+            return [
+                .otherArchitecture(ArchitectureMismatch(spec, own: architecture, wanted: wanted))
+            ]
         }
         return spec.hostFiles.filter(abilities.lacks).map(Ineligibility.missingFile)
     }

@@ -30,8 +30,8 @@ package enum Ineligibility: Hashable, Sendable {
     case volumeForbidden(String)
     /// The root file system is outside the allowed directories.
     case rootfsForbidden(String)
-    /// The task's software was built for another kind of machine.
-    case otherArchitecture(String, wanted: String)
+    /// The task needs another architecture.
+    case otherArchitecture(ArchitectureMismatch)
     /// The task's software needs a host file that the node lacks.
     case missingFile(String)
     /// The task sets resource limits, and the node can't enforce any.
@@ -104,8 +104,7 @@ extension Ineligibility: CustomStringConvertible {
         case .volumeForbidden(let path): "does not allow the volume \(path) (--allow-volume)"
         case .rootfsForbidden(let path):
             "does not allow the root file system \(path) (--allow-volume)"
-        case .otherArchitecture(let own, let wanted):
-            "has the architecture \(own), and the task's software is built for \(wanted)"
+        case .otherArchitecture(let mismatch): mismatch.reason
         case .missingFile(let path): "does not have \(path), which the task's software needs"
         case .noResourceLimits:
             "can't limit memory, CPU or processes: it is rootless, without delegated cgroups"
@@ -153,11 +152,11 @@ extension Ineligibility {
         case .lacksResource(let wanted, _):
             "add a node that has \(wanted.count) of the resource \(wanted.name)"
         case .lacksGPUMemory(_, offered: 0):
-            "add a node with an NVIDIA card that reports its memory, without MIG or exclusive mode"
+            "add a node with an NVIDIA card that reports its memory, without MIG or exclusive mode; a card that uses the machine's memory takes only --gpus"
         case .lacksGPUMemory: "request less with --gpu-memory"
         case .volumeForbidden(let path), .rootfsForbidden(let path):
             restart(with: "allow-volume", path)
-        case .otherArchitecture(_, let wanted): "add a node with the architecture \(wanted)"
+        case .otherArchitecture(let mismatch): mismatch.remedy
         case .missingFile(let path):
             SystemPython(path: path)?.remedy ?? "install \(path) on \(node)"
         case .noResourceLimits:

@@ -70,6 +70,15 @@ package struct TaskSpec: Hashable, Sendable {
     package var deletesLocally = false
     /// The installed folders sent with the task; requires `files`.
     package var software: TaskSoftware?
+    /// The architecture that the user asked for.
+    package var askedArchitecture: ArchitectureChoice?
+    /// The architecture of the submitter's machine; `nil` for x86-64.
+    package var localArchitecture: Architecture?
+    /// The architecture of the ELF files among the inputs, if the client has looked for them.
+    package var programArchitecture: Architecture?
+    /// The architecture that the submitting node chose, unless that is x86-64; see
+    /// `requiredArchitecture`.
+    package var architecture: Architecture?
     /// Samples of the task's large trees, set by the submitting node; they only affect placement.
     package var sketches: [TreeSketch] = []
     /// Nodes that had the task's largest trees at submission; they only affect placement.
@@ -210,6 +219,10 @@ package struct TaskSpec: Hashable, Sendable {
             max: watchedFoldersMax),
         .flag(146, \.syncsEdits),
         .flag(148, \.checkpointsOutputs),
+        .optional(149, \.localArchitecture, .codable),
+        .optional(150, \.askedArchitecture, .codable),
+        .optional(151, \.programArchitecture, .codable),
+        .optional(152, \.architecture, .codable),
     ]
 
     /// The default for how long the cluster waits for a paused attempt.

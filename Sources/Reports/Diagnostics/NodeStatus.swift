@@ -47,6 +47,8 @@ package struct NodeStatus: Hashable, Sendable {
     package var features = FeatureLevel.initial
     /// Whether tasks may use the node's host network, which ranks need.
     package var allowsHostNetwork = false
+    /// The node's architecture, if it reports one.
+    package var architecture: String?
 
     /// Whether the node's vote would count: its disk accepts the lock's writes.
     package var canVote: Bool {

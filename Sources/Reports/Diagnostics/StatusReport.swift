@@ -50,7 +50,8 @@ package enum StatusReport {
                     ? nil : member.metadata.drain,
                 problems: member.state.isInReach ? problems : nil, faults: member.faults,
                 features: member.metadata.features,
-                allowsHostNetwork: NodeAbilities.allowsHostNetwork(member.metadata))
+                allowsHostNetwork: NodeAbilities.allowsHostNetwork(member.metadata),
+                architecture: member.metadata.report?.architecture)
         }
     }
 

@@ -48,7 +48,18 @@ struct Submission: Sendable {
         }
         if known == nil { try resolved.checkPlace(as: task, in: table) }
         if known == nil { try resolved.checkRetriedParents(table, features) }
-        spec = try resolved.resolvingParents(as: task, known: known, table)
+        resolved = try resolved.resolvingParents(as: task, known: known, table)
+        if let known {
+            resolved.architecture = known.architecture
+        } else {
+            try resolved.chooseArchitecture(catalog, table, members)
+            if let kind = resolved.architecture,
+                let refusal = features.refusal(of: .release8, to: "run tasks on \(kind)")
+            {
+                throw refusal
+            }
+        }
+        spec = resolved
         try Submission.validateArray(spec)
         try Submission.validate(spec)
         if known == nil, spec.array != nil, let cause = table.arrayRefusal(spec, id: task) {

@@ -31,6 +31,7 @@ extension ServerError {
         if ReleasedError.unknownField("sync").isSaid(by: message) {
             return "take edits with --sync"
         }
+        if ReleasedError.unknownField("arch").isSaid(by: message) { return "apply --arch" }
         if ReleasedError.unknownField("first").isSaid(by: message) { return "put a task first" }
         if ReleasedError.unknownField("hold").isSaid(by: message) { return "hold a task" }
         if ReleasedError.unknownField("grid").isSaid(by: message) { return "run a grid" }
@@ -65,7 +66,7 @@ extension ServerError {
         older = spec
         // Each time the node rejects the spec, drop the fields added by one more release: 0.8.0,
         // then 0.6.0, 0.5.0 and 0.4.0.
-        older.localWatched = nil
+        (older.localWatched, older.localArch, older.localPrograms) = (nil, nil, nil)
         if older == spec { (older.localCommit, older.localChanges) = (nil, nil) }
         if older == spec { (older.localFolder, older.localOptions) = (nil, nil) }
         if older == spec {

@@ -5,7 +5,7 @@ import Model
 import NIOHTTP1
 
 /// When `client run` pulls its image.
-package enum PullPolicy: String, CaseIterable { case never, missing, always }
+package enum PullPolicy: String, CaseIterable, Sendable { case never, missing, always }
 
 extension Connection {
     private static let pullPath = "\(APIPaths.images)/pull"
@@ -39,14 +39,17 @@ extension Connection {
     ///
     /// The client pulls, and not the node that runs the task, so that credentials stay out of the
     /// task table and a registry's failure reaches the user at once.
-    package func prepare(image: String, _ policy: PullPolicy) async throws {
+    package func prepare(image: String, _ policy: PullPolicy, arch: String? = nil) async throws {
         guard policy != .never, let name = ImageName(image) else { return }
         let lookup = try await lookUp(name)
         // Skip the pull if the image exists, or if the node is too old to look up images. If an old
         // node lacks the image, its own error tells the user how to pull.
         if policy == .missing, lookup == nil || lookup?.digest != nil { return }
         do {
-            _ = try await pull(PullRequest(reference: image), of: name, lookup)
+            var request = PullRequest(reference: image)
+            // Pulling again keeps the architecture, since others may use the name too.
+            request.arch = lookup?.arch ?? arch.flatMap { Architecture($0)?.description }
+            _ = try await pull(request, of: name, lookup)
         } catch var error as ServerError where policy == .missing {
             error.message =
                 "image \(name) is not in the cluster, and the pull failed: "

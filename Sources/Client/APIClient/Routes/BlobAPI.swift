@@ -33,10 +33,13 @@ package struct BlobAPI: Sendable {
     /// Makes a blob client that sends its requests through `connection`.
     package init(_ connection: Connection) { self.connection = connection }
 
-    /// Checks that the node is there and can store files.
-    package func checkSupport() async throws {
+    /// Checks that the node is there and can store files; returns the nodes' architectures, if it
+    /// tells them.
+    @discardableResult
+    package func checkSupport() async throws -> [Architecture] {
         do {
-            try await probe(software: nil)
+            return try await probe(software: nil).architectures?.compactMap { Architecture($0) }
+                ?? []
         } catch let error as ServerError where [404, 405].contains(error.status) {
             throw InvalidInput(connection.upgradeAdvice(for: "transfer files"))
         }
@@ -221,11 +224,12 @@ package struct BlobAPI: Sendable {
     }
 
     /// Probes the node with an empty blob query; fails at once if the connection is refused.
-    private func probe(software: Bool?, home: Bool? = nil) async throws {
+    @discardableResult
+    private func probe(software: Bool?, home: Bool? = nil) async throws -> BlobList {
         do {
-            _ = try await askMissing([], software: software, home: home)
+            return try await askMissing([], software: software, home: home)
         } catch let error where error.isPassing && (error as? Unreachable)?.isRefused != true {
-            _ = try await repeating { try await askMissing([], software: software, home: home) }
+            return try await repeating { try await askMissing([], software: software, home: home) }
         }
     }
 

@@ -22,6 +22,7 @@ struct UnknownOption {
         "timeout": ["--time", "--time-limit", "--walltime"],
         "gpus": ["-G", "--gpus-per-node", "--gpus-per-task", "--num-gpus"],
         "gpu-memory": ["--gpu-mem", "--gpumem", "--vram"],
+        "arch": ["--platform", "--architecture"],
         "resource": ["--gres", "--resources", "--licenses", "-L"],
         "name": ["--job-name", "-J"],
         "workdir": ["--chdir", "-D", "--cwd"],

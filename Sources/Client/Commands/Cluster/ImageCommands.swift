@@ -38,6 +38,8 @@ struct ImageListCommand: AsyncParsableCommand {
     static func table(_ images: [ImageView], isWide: Bool) -> Table {
         var table = Table(
             header: ["NAME", "IMAGE", "SIZE", "HERE", "NAMED"] + (isWide ? ["NODE", "OWNER"] : []))
+        let hasArchitectures = Set(images.compactMap(\.arch)).count > 1
+        if hasArchitectures { table.rows[0].append("ARCH") }
         for image in images {
             let digest = String(image.digest.dropFirst("sha256:".count))
             table.rows.append(
@@ -45,7 +47,8 @@ struct ImageListCommand: AsyncParsableCommand {
                     image.name, isWide ? digest : String(digest.prefix(12)),
                     UsageText.short(image.size),
                     image.present ? "yes" : "no", ClockZone.local.text(image.named),
-                ] + (isWide ? [image.node, image.owner ?? "-"] : []))
+                ] + (isWide ? [image.node, image.owner ?? "-"] : [])
+                    + (hasArchitectures ? [image.arch ?? "-"] : []))
         }
         return table
     }
@@ -101,11 +104,18 @@ struct ImagePullCommand: AsyncParsableCommand {
     var credentials: String?
     @Option(help: ArgumentHelp("PEM file with the registry's CA certificate.", valueName: "file"))
     var authority: String?
+    @Option(
+        help: ArgumentHelp(
+            "CPU architecture: x86_64 (or amd64), or aarch64 (or arm64). A name has one (default: "
+                + "one that the nodes have; of two, that of the name, or else of the connected node).",
+            valueName: "name"))
+    var arch: String?
 
     func run() async throws {
-        let request = PullRequest(
+        var request = PullRequest(
             reference: reference, name: name, credentials: try text(of: credentials),
             authority: try text(of: authority))
+        request.arch = arch
         Output.line(try await common.connection.pull(request).digest)
     }
 

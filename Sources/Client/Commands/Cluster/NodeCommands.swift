@@ -64,6 +64,7 @@ struct NodesListCommand: AsyncParsableCommand {
         let isDaemonOlder = nodes.allSatisfy { $0.problems == nil }
         let current = nodes.filter(\.state.isMember)
         let hasVersions = !isWide && Set(current.map(\.version)).count > 1
+        let hasArchitectures = Set(current.compactMap(\.arch)).count > 1
         let hasStores = isWide && nodes.contains { $0.store != nil }
         var table = Table(
             header: ["NAME", "STATE", "ADDRESS", "LOCK", "TASKS", "LOAD", "CPUS", "MEMORY"]
@@ -71,6 +72,7 @@ struct NodesListCommand: AsyncParsableCommand {
                 + (hasResources ? ["RESOURCES"] : []) + (hasReasons ? ["REASON"] : [])
                 + (hasVersions ? ["VERSION"] : []) + (hasProblems ? ["PROBLEMS"] : [])
                 + (hasStores ? ["STORE", "UNFETCHED", "FREE"] : []))
+        if hasArchitectures { table.rows[0].append("ARCH") }
         for node in nodes {
             let version = isDaemonOlder && node.version == "0.1.0" ? "0.1.0/0.2.0" : node.version
             var row = [
@@ -96,6 +98,7 @@ struct NodesListCommand: AsyncParsableCommand {
                 let sizes = node.store.map { [$0.usedBytes, $0.unfetchedBytes, $0.freeBytes] }
                 row += sizes?.map(UsageText.bytes) ?? ["-", "-", "-"]
             }
+            if hasArchitectures { row.append(node.arch ?? "-") }
             table.rows.append(row)
         }
         return table

@@ -137,17 +137,18 @@ struct StatusPage {
 
     /// The lines for a non-default priority, the task's schedule, and who has changed the task.
     private var queueFields: [Field] {
-        [
+        var fields: [Field] = [
             ("Priority", task.priority.flatMap { $0 == 0 ? nil : "\($0)" }),
             ("Schedule", task.schedule),
         ]
-            + (task.changes ?? []).map {
-                (
-                    $0.option == "cancel" ? "Canceled" : "Changed",
-                    ($0.option == "cancel" ? "by \($0.by)" : "\($0.by) \($0.text)")
-                        + " at \(ClockZone.local.text($0.time))"
-                )
-            }
+        for change in task.changes ?? [] {
+            let (by, time) = (change.by, ClockZone.local.text(change.time))
+            fields.append(
+                change.option == "cancel"
+                    ? ("Canceled", "by \(by) at \(time)")
+                    : ("Changed", "\(by) \(change.text) at \(time)"))
+        }
+        return fields
     }
 
     private var times: [Field] {

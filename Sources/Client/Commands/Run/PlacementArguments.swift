@@ -11,6 +11,7 @@ struct PlacementArguments: ParsableArguments {
     @Option(for: \.gpuMemory) var gpuMemory: String?
     @Option(for: \.resources) var resources: [String]
     @Option(for: \.constraints) var constraints: [String]
+    @Option(for: \.arch) var arch: String?
     @Option(for: \.nodes) var nodes: String?
     @Flag(for: \.launcher) var launcher: Bool
     @Option(for: \.priority, parsing: .unconditional) var priority: String?
@@ -28,6 +29,7 @@ struct PlacementArguments: ParsableArguments {
         // Set GPUs after the constraints, since a GPU model appends a constraint.
         try spec.set(\.gpus, from: gpus)
         try spec.set(\.gpuMemory, from: gpuMemory)
+        try spec.set(\.arch, from: arch)
         try spec.set(\.nodes, from: nodes)
         try spec.set(\.launcher, from: launcher)
         try spec.set(\.priority, from: priority)

@@ -125,6 +125,7 @@ struct RetryArguments: ParsableArguments {
     @Option(for: \.graceSeconds) var grace: String?
     @Option(for: \.notBefore) var notBefore: String?
     @Option(for: \.constraints) var constraints: [String]
+    @Option(for: \.arch) var arch: String?
     @Option(for: \.priority, parsing: .unconditional) var priority: String?
     @Flag(for: \.preemptible) var preemptible: Bool
 
@@ -139,7 +140,7 @@ struct RetryArguments: ParsableArguments {
             let values: KeyValuePairs<PartialKeyPath<SpecView>, String?> = [
                 \.cpus: cpus, \.memory: memory, \.pids: pids, \.gpus: gpus, \.container.disk: disk,
                 \.container.shmSize: shmSize, \.timeoutSeconds: timeout, \.graceSeconds: grace,
-                \.gpuMemory: gpuMemory,
+                \.gpuMemory: gpuMemory, \.arch: arch,
                 \.priority: priority, \.notBefore: try StartTime.resolve(notBefore),
             ]
             for (field, value) in values { try changes.view.set(field, from: value) }

@@ -178,13 +178,14 @@ struct FixedResources: ParsableArguments {
     @Option(for: \.container.shmSize) var shmSize: String?
     @Option(for: \.resources) var resources: [String]
     @Option(for: \.constraints) var constraints: [String]
+    @Option(for: \.arch) var arch: String?
     @Option(for: \.notBefore) var notBefore: String?
 
     /// The options as they were typed.
     var words: [String] {
         let single: KeyValuePairs = [
             "--cpus": cpus, "--memory": memory, "--pids": pids, "--gpus": gpus, "--disk": disk,
-            "--gpu-memory": gpuMemory, "--shm-size": shmSize, "--at": notBefore,
+            "--gpu-memory": gpuMemory, "--shm-size": shmSize, "--at": notBefore, "--arch": arch,
         ]
         return single.flatMap { name, value in value.map { [name, $0] } ?? [] }
             + resources.flatMap { ["--resource", $0] }

@@ -105,11 +105,14 @@ package struct RunRequest {
             steps.notices.forEach(Output.notice)
             try Self.check(spec)
         }
-        if let image = spec.image { try await connection.prepare(image: image, pull ?? .missing) }
+        if let image = spec.image {
+            try await connection.prepare(image: image, pull ?? .missing, arch: spec.arch)
+        }
         // Create the ID first: downloads won't overwrite files edited after its timestamp.
         let id = jobID ?? TaskID.new()
         var request = SubmitRequest(id: id, spec: plan.spec, ack: ack)
         request.spec.dependencies = spec.dependencies
+        if Architecture.current != .amd64 { request.spec.localArch = "\(Architecture.current)" }
         if !isJob, spec.files != nil || entries != nil || plan.uploads.fallbackProgram != nil {
             request.spec.localFolder = LocalPath(".").resolved
             let words =

@@ -55,7 +55,7 @@ package struct SoftwarePlan: Sendable {
         software.links = layout.links(beside: tops)
         software.searchPath = needs.searchPath.distinct.map(layout.place)
         // Require this machine's architecture only if programs are sent.
-        if needs.sendsPrograms { software.architecture = Self.architecture }
+        if needs.sendsPrograms { software.architecture = "\(Architecture.current)" }
         software.systemFiles = (needs.systemFiles + layout.systemLinks(beside: tops)).distinct
             .filter { file in
                 !tops.contains(where: file.lies(in:))
@@ -109,14 +109,6 @@ package struct SoftwarePlan: Sendable {
 
     /// The container paths of the installed folders and of their symlinks.
     var places: [String] { folders.map(\.place) + software.links.map(\.path) }
-
-    private static var architecture: String {
-        var system = utsname()
-        uname(&system)
-        return withUnsafeBytes(of: system.machine) {
-            String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self)
-        }
-    }
 
     /// Rewrites the source paths of Python's editable installs, if a symlink in the container
     /// cannot keep those paths valid.

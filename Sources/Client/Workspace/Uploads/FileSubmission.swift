@@ -137,7 +137,7 @@ package struct FileSubmission {
         guard plain.spec.files != nil || plan.fallbackProgram != nil else { return }
         do {
             try await reporting(code: 125) {
-                try await api.checkSupport()
+                let isMixed = try await api.checkSupport().count > 1
                 let caches = caches()
                 let notices = UploadNotices(
                     for: plain.spec, beside: plan.software, in: plan.project)
@@ -149,6 +149,9 @@ package struct FileSubmission {
                 let inputs = plan.sources.isEmpty ? nil : try await send(caches, notices)
                 request.spec.software = try await software
                 request.spec.command = plan.command
+                if isMixed, inputs != nil {
+                    request.spec.localPrograms = try await programArchitecture
+                }
                 request.spec.files = FilesView(
                     inputs: inputs.map { TreeView($0) }, download: plain.spec.files?.download,
                     program: plan.fallbackProgram)
@@ -159,6 +162,18 @@ package struct FileSubmission {
                 throw failure
             }
             omission = failure.message
+        }
+    }
+
+    /// The architecture of the uploaded programs; those that the command names count first.
+    private var programArchitecture: String? {
+        get async throws {
+            let names = plan.command.flatMap {
+                $0.split { $0.isWhitespace || "/;&|()'\"".contains($0) }
+            }
+            return try await onThread { [sources = plan.sources] in
+                try ProgramSurvey.architecture(in: sources, preferring: Set(names.map(String.init)))
+            }?.description
         }
     }
 

@@ -46,7 +46,11 @@ struct FileController: Sendable {
         let usable = digests.filter { access.mayUse(blob: $0, context.caller) }
         let present = Set(usable).subtracting(await driver.blobs.store.missing(usable))
         let missing = digests.filter { !present.contains($0) }
-        return try .json(BlobList(digests: missing.map(\.description)))
+        var reply = BlobList(digests: missing.map(\.description))
+        if digests.isEmpty {
+            reply.architectures = try await driver.read { $0.architectures.map(\.description) }
+        }
+        return try .json(reply)
     }
 
     func putBlob(_ context: APIContext) async throws -> Response {

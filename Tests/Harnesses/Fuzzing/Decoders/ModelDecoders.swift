@@ -7,6 +7,8 @@ enum ModelDecoders {
     static let all: [ByteDecoder] = [
         ByteDecoder(KeyRingChange.self),
         ByteDecoder(KeyRingChange.Kind.self),
+        ByteDecoder(Architecture.self),
+        ByteDecoder(ArchitectureChoice.self),
         ByteDecoder(ArrayRole.self),
         ByteDecoder(ArraySpec.self),
         ByteDecoder(AttemptCount.self),

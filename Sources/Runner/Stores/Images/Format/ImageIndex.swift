@@ -47,22 +47,22 @@ struct ImageIndex {
         return parts.filter { !$0.isEmpty }.joined(separator: "/")
     }
 
-    /// The entry with the wanted name that fits this machine best; the first on a tie.
+    /// The entry with the wanted name that fits the platform best; the first on a tie.
     func choose(
-        tag: String, of name: ImageName? = nil, variants: [String] = Platform.variants
+        tag: String, of name: ImageName? = nil, for platform: Platform = Platform()
     ) throws(ImageError) -> Entry {
         guard !entries.isEmpty else { throw ImageError(.empty, "the image index is empty") }
         let named = ImageChoice.narrow(entries, names: \.names, tag: tag, name: name)
         let fitting = named.compactMap { entry -> (entry: Entry, rank: Int)? in
             guard !entry.platform.isEmpty else { return (entry, .max) }
-            return Platform.rank(of: entry.platform, variants: variants).map { (entry, $0) }
+            return platform.rank(of: entry.platform).map { (entry, $0) }
         }
         guard let best = fitting.min(by: { $0.rank < $1.rank }) else {
             throw ImageError(
                 .otherPlatform,
                 "the image is built for "
-                    + "\(Set(named.map(\.platform)).sorted().joined(separator: ", ")), but this "
-                    + "node is \(Platform.current)")
+                    + "\(Set(named.map(\.platform)).sorted().joined(separator: ", ")), but "
+                    + platform.need)
         }
         // Only a different image makes the choice ambiguous; a copy or another platform's build
         // does not.

@@ -1,36 +1,55 @@
-/// This machine's platform, in OCI terms.
-enum Platform {
-    #if arch(arm64)
-        static let architecture = "arm64"
-        private static let kernelName = "aarch64"
-        private static let baselines = ["", "v8", "8", "v8.0"]
-    #else
-        static let architecture = "amd64"
-        private static let kernelName = "x86_64"
-        private static let baselines = ["", "v1"]
-    #endif
+import Model
 
-    static let current = "linux/\(architecture)"
-
+/// The platforms that an image may have, in OCI terms.
+struct Platform {
+    /// The acceptable architectures, best first; never empty.
+    private let architectures: [Architecture]
     /// The CPU variants above the baseline that this machine supports, lowest first.
-    static let variants = variants(in: Files.text("/proc/cpuinfo") ?? "")
+    private let variants: [String]
 
-    /// Whether an image's architecture is this machine's.
-    static func runs(architecture name: String) -> Bool {
-        name == architecture || name == kernelName
+    /// This machine's architecture.
+    static let architecture = Architecture.current.imageName
+    static let current = "linux/\(architecture)"
+    private static let ownVariants = variants(in: Files.text("/proc/cpuinfo") ?? "")
+    private static let baselines: [Architecture: [String]] = [
+        .amd64: ["", "v1"], .arm64: ["", "v8", "8", "v8.0"],
+    ]
+
+    /// The platform of these architectures; without any, that of this machine.
+    init(_ architectures: [Architecture] = [], variants: [String] = ownVariants) {
+        self.architectures = architectures.isEmpty ? [.current] : architectures
+        self.variants = variants
     }
 
-    /// How well `OS/ARCHITECTURE[/VARIANT]` fits: 0 is best, `nil` if it cannot run here.
+    /// The architecture of an image that names none.
+    var preferred: Architecture { architectures[0] }
+
+    /// What is acceptable, as the end of an error.
+    var need: String {
+        architectures == [.current]
+            ? "this node is \(Self.current)"
+            : "it must be for "
+                + architectures.map { "linux/\($0.imageName)" }.joined(separator: " or ")
+    }
+
+    func accepts(_ architecture: Architecture?) -> Bool {
+        architecture.map(architectures.contains) ?? false
+    }
+
+    /// How well `OS/ARCHITECTURE[/VARIANT]` fits: lower is better, `nil` if it does not.
     ///
     /// The baseline variant ranks best, as with docker, since the image must also run on nodes with
     /// other processors.
-    static func rank(of platform: String, variants: [String]) -> Int? {
+    func rank(of platform: String) -> Int? {
         let parts = platform.split(separator: "/", omittingEmptySubsequences: false)
-        guard parts.count >= 2, parts[0] == "linux", runs(architecture: String(parts[1])) else {
-            return nil
-        }
-        let variant = parts.dropFirst(2).joined(separator: "/")
-        return baselines.contains(variant) ? 0 : variants.firstIndex(of: variant).map { $0 + 1 }
+        guard parts.count >= 2, parts[0] == "linux", let kind = Architecture(parts[1]),
+            let place = architectures.firstIndex(of: kind)
+        else { return nil }
+        let (variant, first) = (
+            parts.dropFirst(2).joined(separator: "/"), place * (variants.count + 1)
+        )
+        if Self.baselines[kind]?.contains(variant) == true { return first }
+        return kind == .current ? variants.firstIndex(of: variant).map { first + $0 + 1 } : nil
     }
 
     /// Reads the levels of x86-64 from the flags in `/proc/cpuinfo`.

@@ -8,6 +8,7 @@ final class RegistryPull {
     private let host: RegistryHost
     private let blobs: BlobDirectory
     private let limits: ImageLimits
+    private let platform: Platform
     private let monitor: PullMonitor
     /// Skopeo's options for credentials and certificates, without their leading `--` or `--src-`.
     private var access: [String]
@@ -19,13 +20,14 @@ final class RegistryPull {
 
     init(
         _ skopeo: Skopeo, host: RegistryHost, access: [String], blobs: BlobDirectory,
-        limits: ImageLimits, monitor: PullMonitor
+        limits: ImageLimits, platform: Platform, monitor: PullMonitor
     ) {
         self.skopeo = skopeo
         self.host = host
         self.access = access
         self.blobs = blobs
         self.limits = limits
+        self.platform = platform
         self.monitor = monitor
         self.skopeo.watch = { [unowned self] () throws(ImageError) in try watch() }
     }
@@ -48,7 +50,7 @@ final class RegistryPull {
         throw first ?? ImageError(.notFound, "no repository found for \(name)")
     }
 
-    /// Follows indexes to the manifest for this machine; skopeo's own choice ignores variants.
+    /// Follows indexes to the manifest for the platform; skopeo's own choice ignores variants.
     private func resolve(
         _ name: ImageName, in repository: String
     ) throws(ImageError) -> (source: String, manifest: [UInt8]) {
@@ -66,7 +68,7 @@ final class RegistryPull {
                     .corrupt, "the registry's index for \(name) does not match the requested digest"
                 )
             }
-            digest = try index.choose(tag: name.tag).blob.digest
+            digest = try index.choose(tag: name.tag, for: platform).blob.digest
         }
         throw ImageError(.tooLarge, "\(name) has too many nested image indexes")
     }

@@ -13,21 +13,24 @@ extension ImageStore {
     /// - Parameters:
     ///   - path: A file or directory; it must not change meanwhile.
     ///   - name: The image's name; it also selects among several images in the source.
+    ///   - architectures: Those that the image may have, best first; by default this machine's.
     /// - Returns: The image's digest, when all of it is on disk.
     /// - Throws: `.notFound`, `.notAnImage`, `.unsafePath`, `.empty`, `.truncated`, `.corrupt`,
     ///   `.tooLarge`, `.otherPlatform`, `.missingProgram`, `.noSpace`; nothing is left behind.
-    package func `import`(_ path: String, as name: ImageName) async throws(ImageError)
+    package func `import`(
+        _ path: String, as name: ImageName, for architectures: [Architecture] = []
+    ) async throws(ImageError)
         -> ImageDigest
     {
         try await perform(on: intake) { [self] () throws(ImageError) in
             try withWork { (work) throws(ImageError) in
-                try importNow(path, as: name, in: work)
+                try importNow(path, as: name, for: Platform(architectures), in: work)
             }
         }
     }
 
     private func importNow(
-        _ path: String, as name: ImageName, in work: String
+        _ path: String, as name: ImageName, for platform: Platform, in work: String
     ) throws(ImageError) -> ImageDigest {
         guard let status = Files.target(path) else {
             guard errno == ENOENT else { throw .system("read", path) }
@@ -36,10 +39,10 @@ extension ImageStore {
         switch status.st_mode & S_IFMT {
         case S_IFDIR:
             if Files.exists("\(path)/oci-layout"), Files.exists("\(path)/index.json") {
-                return try importLayout(at: path, as: name, in: work, isOurs: false)
+                return try importLayout(at: path, as: name, for: platform, in: work, isOurs: false)
             }
-            return try importDirectory(path, as: name, in: work)
-        case S_IFREG: return try importArchive(path, as: name, in: work)
+            return try importDirectory(path, as: name, for: platform, in: work)
+        case S_IFREG: return try importArchive(path, as: name, for: platform, in: work)
         default:
             throw ImageError(.notAnImage, "\(path) is neither a file nor a directory")
         }
@@ -48,7 +51,7 @@ extension ImageStore {
     // MARK: A directory
 
     private func importDirectory(
-        _ path: String, as name: ImageName, in work: String
+        _ path: String, as name: ImageName, for platform: Platform, in work: String
     ) throws(ImageError) -> ImageDigest {
         let tar = try tools.find("tar", package: "tar")
         let plain = "\(work)/layer.tar"
@@ -65,7 +68,7 @@ extension ImageStore {
         )
         let scan = try ArchiveScan(stream, needsEnd: true, limits: limits)
         guard !scan.isEmpty else { throw ImageError(.empty, "\(path) is an empty directory") }
-        return try makeImage(ofPlain: plain, scan.digest, as: name, in: work)
+        return try makeImage(ofPlain: plain, scan, as: name, for: platform, in: work)
     }
 
     // MARK: An archive
@@ -74,7 +77,7 @@ extension ImageStore {
     private static let archiveCopy = "layer.copy"
 
     private func importArchive(
-        _ path: String, as name: ImageName, in work: String
+        _ path: String, as name: ImageName, for platform: Platform, in work: String
     ) throws(ImageError) -> ImageDigest {
         let compression = try compression(of: path)
         let copy = "\(work)/\(ImageStore.archiveCopy)"
@@ -97,19 +100,20 @@ extension ImageStore {
         switch scan.kind {
         case .rootFileSystem:
             guard let layer = copied else {
-                return try makeImage(ofPlain: copy, scan.digest, as: name, in: work)
+                return try makeImage(ofPlain: copy, scan, as: name, for: platform, in: work)
             }
-            return try makeImage(of: copy, layer, scan.digest, as: name, in: work)
+            return try makeImage(of: copy, layer, scan, as: name, for: platform, in: work)
         case .layout:
             let layout = "\(work)/layout"
             try unpackLayout(copy, compression == .gzip ? .gzip : .none, to: layout, subject: path)
-            return try importLayout(at: layout, as: name, in: work, isOurs: true)
+            return try importLayout(at: layout, as: name, for: platform, in: work, isOurs: true)
         case .dockerArchive:
             let position = try ImageChoice.position(inSaved: scan.savedManifest, of: name)
             if compression == .gzip { try decompressInPlace(copy, subject: path) }
             let skopeo = try Skopeo(tools, in: work, subject: path, limits: limits)
             try skopeo.copy(from: "docker-archive:\(ImageStore.archiveCopy):@\(position)")
-            return try importLayout(at: skopeo.layout, as: name, in: work, isOurs: true)
+            return try importLayout(
+                at: skopeo.layout, as: name, for: platform, in: work, isOurs: true)
         }
     }
 
@@ -160,7 +164,8 @@ extension ImageStore {
     // MARK: One layer
 
     private func makeImage(
-        ofPlain plain: String, _ content: ImageDigest, as name: ImageName, in work: String
+        ofPlain plain: String, _ scan: ArchiveScan, as name: ImageName, for platform: Platform,
+        in work: String
     ) throws(ImageError) -> ImageDigest {
         let gzip = try tools.find("gzip", package: "gzip")
         let input = try Descriptor(plain, to: "open")
@@ -172,16 +177,18 @@ extension ImageStore {
             failure: .failed, until: deadline)
         let digest = try stream.finish(sizeBytesMax: limits.blobSizeBytesMax)
         let layer = BlobDescriptor(digest: digest, sizeBytes: stream.countBytes)
-        return try makeImage(of: packed, layer, content, as: name, in: work)
+        return try makeImage(of: packed, layer, scan, as: name, for: platform, in: work)
     }
 
     private func makeImage(
-        of file: String, _ layer: BlobDescriptor, _ content: ImageDigest, as name: ImageName,
-        in work: String
+        of file: String, _ layer: BlobDescriptor, _ scan: ArchiveScan, as name: ImageName,
+        for platform: Platform, in work: String
     ) throws(ImageError) -> ImageDigest {
+        let architecture =
+            scan.architecture.flatMap { platform.accepts($0) ? $0 : nil } ?? platform.preferred
         let text =
-            #"{"architecture":"\#(Platform.architecture)","os":"linux","config":{},"#
-            + #""rootfs":{"type":"layers","diff_ids":["\#(content)"]}}"#
+            #"{"architecture":"\#(architecture.imageName)","os":"linux","config":{},"#
+            + #""rootfs":{"type":"layers","diff_ids":["\#(scan.digest)"]}}"#
         let configuration = Array(text.utf8)
         let described = BlobDescriptor(
             digest: ImageDigest(of: configuration), sizeBytes: UInt64(configuration.count))
@@ -248,6 +255,16 @@ struct ArchiveScan {
     private(set) var digest: ImageDigest
     /// The content of `manifest.json`, unless it is larger than a manifest may be.
     private(set) var savedManifest: [UInt8] = []
+    /// The architectures of the first ELF programs.
+    private var programs: [Architecture] = []
+
+    /// How many programs are sampled; a system may hold an emulator of another architecture.
+    private static let programsMax = 31
+
+    /// The architecture of most sampled programs; `nil` if there is none.
+    var architecture: Architecture? {
+        Architecture.allCases.first { kind in 2 * programs.count { $0 == kind } > programs.count }
+    }
 
     /// Reads the whole stream; set `needsEnd` if no checksum would detect truncation.
     init(_ stream: ByteStream, needsEnd: Bool, limits: ImageLimits) throws(ImageError) {
@@ -277,6 +294,12 @@ struct ArchiveScan {
                 var bytes: [UInt8] = []
                 try tar.content { bytes += $0 }
                 savedManifest = bytes
+            } else if entry.kind == .regular, entry.mode & 0o111 != 0,
+                programs.count < Self.programsMax
+            {
+                var head: [UInt8] = []
+                try tar.content { head += $0.prefix(Architecture.elfHeadSizeBytes - head.count) }
+                if let found = Architecture(elfHead: head) { programs.append(found) }
             }
         }
         digest = try stream.finish(sizeBytesMax: limits.unpackedSizeBytesMax)

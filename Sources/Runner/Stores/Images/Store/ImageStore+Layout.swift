@@ -1,5 +1,5 @@
 import Glibc
-import Model
+package import Model
 
 /// Importing images from OCI image layouts.
 ///
@@ -12,17 +12,17 @@ extension ImageStore {
     ///
     /// If `isOurs`, the layout's files may be moved instead of copied.
     func importLayout(
-        at path: String, as name: ImageName?, in work: String, isOurs: Bool
+        at path: String, as name: ImageName?, for platform: Platform, in work: String, isOurs: Bool
     ) throws(ImageError) -> ImageDigest {
         let layout = LayoutDirectory(path: path, limits: limits)
         guard
             let index = Files.readInside(path, "index.json", limit: limits.manifestSizeBytesMax + 1)
         else { throw ImageError(.notAnImage, "\(path) has no index.json") }
         let tag = name?.tag ?? "latest"
-        var chosen = try ImageIndex(index, limits: limits).choose(tag: tag, of: name)
+        var chosen = try ImageIndex(index, limits: limits).choose(tag: tag, of: name, for: platform)
         for _ in 0..<ImageStore.indexDepthMax where chosen.isIndex {
             let bytes = try layout.read(chosen.blob, sizeBytesMax: limits.manifestSizeBytesMax)
-            chosen = try ImageIndex(bytes, limits: limits).choose(tag: tag, of: name)
+            chosen = try ImageIndex(bytes, limits: limits).choose(tag: tag, of: name, for: platform)
         }
         guard !chosen.isIndex else {
             throw ImageError(.tooLarge, "\(path) has too many nested image indexes")
@@ -38,8 +38,15 @@ extension ImageStore {
             parts.files[blob.digest] = file
         }
         try readConfiguration(of: manifest, from: parts.files[manifest.configuration.digest])
-            .checkPlatform()
+            .checkPlatform(platform)
         return try commit(parts, as: name, in: work)
+    }
+
+    /// The architecture of a stored image; this machine's if the image names none.
+    package func architecture(of image: ImageDigest) async throws(ImageError) -> Architecture {
+        try await perform(on: light) { [self] () throws(ImageError) in
+            Architecture(try readConfiguration(of: readManifest(image)).architecture) ?? .current
+        }
     }
 
     /// Keeps the blobs that are here already from being removed.
@@ -57,15 +64,14 @@ extension ImageStore {
 
 extension ImageConfiguration {
     /// Refuses an image for another kind of machine.
-    func checkPlatform() throws(ImageError) {
+    func checkPlatform(_ platform: Platform = Platform()) throws(ImageError) {
         let isFitting =
             (operatingSystem.isEmpty || operatingSystem == "linux")
-            && (architecture.isEmpty || Platform.runs(architecture: architecture))
+            && (architecture.isEmpty || platform.accepts(Architecture(architecture)))
         guard isFitting else {
             throw ImageError(
                 .otherPlatform,
-                "the image is built for \(operatingSystem)/\(architecture), but this node is "
-                    + "\(Platform.current)"
+                "the image is built for \(operatingSystem)/\(architecture), but \(platform.need)"
             )
         }
     }

@@ -48,6 +48,7 @@ extension ImageStore {
     ///   - reference: The image's location, with its tag or expected digest.
     ///   - access: Credentials and certificates.
     ///   - name: The local name; `nil` for the reference's name.
+    ///   - architectures: Those that the image may have, best first; by default this machine's.
     ///   - monitor: Receives progress and retries, and can cancel.
     /// - Returns: The digest of its manifest, which is the OCI one: docker's own are converted, and
     ///   have another digest in the registry.
@@ -55,7 +56,8 @@ extension ImageStore {
     ///   `.missingProgram`, `.noSpace`, and what `import` throws; nothing is left behind.
     package func pull(
         _ reference: RegistryReference, access: RegistryAccess = RegistryAccess(),
-        as name: ImageName? = nil, monitor: PullMonitor = PullMonitor()
+        as name: ImageName? = nil, for architectures: [Architecture] = [],
+        monitor: PullMonitor = PullMonitor()
     ) async throws(ImageError) -> ImageDigest {
         try await perform(on: pulls) { [self] () throws(ImageError) in
             try withWork { (work) throws(ImageError) in
@@ -66,12 +68,13 @@ extension ImageStore {
                 let pull = RegistryPull(
                     skopeo, host: host, access: try options(access, host, work),
                     blobs: blobs.images,
-                    limits: limits, monitor: monitor)
+                    limits: limits, platform: Platform(architectures), monitor: monitor)
                 try pull.fetch(
                     reference.name,
                     from: reference.repositories(defaultRegistry: access.defaultRegistry))
                 return try importLayout(
-                    at: skopeo.layout, as: name ?? reference.name, in: work, isOurs: true)
+                    at: skopeo.layout, as: name ?? reference.name, for: Platform(architectures),
+                    in: work, isOurs: true)
             }
         }
     }

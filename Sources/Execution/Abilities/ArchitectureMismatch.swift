@@ -1,0 +1,55 @@
+import Model
+
+/// Why a task needs another architecture than a node has.
+package struct ArchitectureMismatch: Hashable, Sendable {
+    private enum Cause: Hashable {
+        case software
+        case image(ImageName)
+        case option, programs, ranks, files
+    }
+
+    private let own, wanted: String
+    private let cause: Cause
+
+    init(_ spec: TaskSpec, own: String, wanted: String) {
+        (self.own, self.wanted) = (own, wanted)
+        cause =
+            if spec.software?.architecture != nil {
+                .software
+            } else if let image = spec.rootfs.imageName {
+                .image(image)
+            } else if spec.askedArchitecture?.architecture != nil {
+                .option
+            } else if spec.programArchitecture?.description == wanted {
+                .programs
+            } else {
+                spec.spansNodes ? .ranks : .files
+            }
+    }
+
+    /// What is said of the node.
+    var reason: String {
+        let need =
+            switch cause {
+            case .software: "the task's software is built for \(wanted)"
+            case .image(let name): "the image \(name) is built for \(wanted)"
+            case .option: "the task asks for \(wanted) (--arch)"
+            case .programs: "the task's files hold programs for \(wanted)"
+            case .ranks: "all of the task's nodes must be \(wanted)"
+            case .files: "the task stays on \(wanted), since its files may hold programs"
+            }
+        return "has the architecture \(own), and \(need)"
+    }
+
+    /// How to make the task run.
+    var remedy: String {
+        switch cause {
+        case .software, .option: "add a node with the architecture \(wanted)"
+        case .image(let name):
+            "submit the task with an image for \(own): client image pull --arch \(own) --name NAME \(name)"
+        case .programs: "if the task runs none of those programs, submit it with --arch \(own)"
+        case .ranks: "to use those nodes instead, submit the task with --arch \(own)"
+        case .files: "if it has only scripts and data, submit the task with --arch any"
+        }
+    }
+}
