@@ -42,6 +42,42 @@ import Testing
         #expect(reading.sharedMebibytes == 9_843)
     }
 
+    /// As on DGX Spark, which tells no size, and on GH200, which counts the page cache as used.
+    @Test(arguments: ["N/A", "97871 MiB"])
+    func `a card with the machine's memory is offered whole, and can be busy`(total: String) throws
+    {
+        let card =
+            "<addressing_mode>ATS</addressing_mode><fb_memory_usage><total>\(total)</total><used>\(total)</used></fb_memory_usage>"
+        func reading(usedByOthers used: String) throws -> GPUReading {
+            var census = GPUCensus()
+            census.read(
+                report(
+                    card
+                        + "<process_info><pid>1</pid><type>C</type><used_memory>\(used)</used_memory></process_info>"
+                ))
+            let card = try #require(census.card(minor: 7))
+            return census.reading(
+                of: card, as: Device(resource: ResourceCounts.gpu, name: "0"), containers: nil)
+        }
+        #expect(try reading(usedByOthers: "1 MiB").sharedMebibytes == nil)
+        #expect(
+            try ["1 MiB", "N/A", "4000000 MiB"].map { try reading(usedByOthers: $0).isBusy } == [
+                false, false, true,
+            ])
+    }
+
+    @Test func `a Jetson's GPU is no failure, and asks for a CDI spec`() {
+        var census = GPUCensus()
+        let card =
+            "<product_name>Orin (nvgpu)</product_name><uuid>3e9f</uuid><minor_number>N/A</minor_number>"
+        census.read(DriverReport("<nvidia_smi_log><gpu>\(card)</gpu></nvidia_smi_log>", code: 0))
+        #expect(census.faults.isEmpty && census.card(minor: 0)?.model == "Orin")
+        var catalog = DeviceCatalog(folders: []) { _ in "" }
+        catalog.apply(census.roll, fillsIn: true)
+        #expect(catalog.entries.isEmpty && catalog.problems.joined().contains("--mode=csv"))
+        #expect(DriverReport.uuids(inListing: "GPU 0: Orin (nvgpu) (UUID: 3e9f)") == ["3e9f"])
+    }
+
     @Test func `a process that only draws does not count`() {
         let list = ["G", "C", "C+G"].enumerated().map {
             "<process_info><pid>\($0)</pid><type>\($1)</type></process_info>"

@@ -64,12 +64,13 @@ package enum GPUText {
 
     /// A task's GPUs, with their current or overall use.
     package static func line(_ usage: GPUUsageView, now: [GPUView] = []) -> String {
-        let figures = [
+        let work: String? =
             use(of: now).map { "\($0) use now" }
-                ?? usage.meanPercent.map { "\($0)% use on average" },
+            ?? usage.meanPercent.map { "\($0)% use on average" }
+        let size: String? =
             memory(of: now).map { "\($0) now" }
-                ?? usage.memoryPeak.map { "\(UsageText.bytes($0)) at peak" },
-        ].compactMap { $0 }
+            ?? usage.memoryPeak.map { "\(UsageText.bytes($0)) at peak" }
+        let figures = [work, size].compactMap { $0 }
         return usage.text + (figures.isEmpty ? "" : ": " + figures.joined(separator: ", "))
     }
 

@@ -129,9 +129,10 @@ package struct GPUUsage: Hashable, Sendable {
 
     /// The usage as an `OutcomeReason` stores it.
     var field: String {
-        ([names.joined(separator: ",")]
-            + [meanPercent, peakMebibytes].map { $0.map(String.init) ?? "" }
-            + (cardMebibytes.map { ["\($0)"] } ?? [])).joined(separator: " ")
+        var words = [names.joined(separator: ",")]
+        words += [meanPercent, peakMebibytes].map { $0?.description ?? "" }
+        if let cardMebibytes { words.append("\(cardMebibytes)") }
+        return words.joined(separator: " ")
     }
 }
 

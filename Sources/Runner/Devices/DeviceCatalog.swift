@@ -82,9 +82,13 @@ package struct DeviceCatalog: Sendable {
     package mutating func apply(_ roll: GPUCensus.Roll, fillsIn: Bool) {
         problems += roll.problems
         entries.removeAll { $0.minor.map { roll.usable[$0] == nil } ?? false }
-        guard fillsIn, !resources.contains(ResourceCounts.gpu), !GPUDriver.minors.isEmpty else {
-            return
+        guard fillsIn, !resources.contains(ResourceCounts.gpu) else { return }
+        guard !roll.isTegra else {
+            return problems.append(
+                "skipped the GPU: a Jetson needs a CDI spec; run: sudo nvidia-ctk cdi generate --mode=csv --output=/etc/cdi/nvidia.yaml"
+            )
         }
+        guard !GPUDriver.minors.isEmpty else { return }
         let cards = roll.usable.sorted { $0.value < $1.value }.map {
             (name: "\($0.value)", minor: $0.key)
         }

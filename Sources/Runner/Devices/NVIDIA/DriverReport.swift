@@ -16,6 +16,10 @@ package struct DriverReport: Equatable, Sendable {
         let isSliced: Bool
         /// Whether the card's compute mode admits one process at most.
         let isExclusive: Bool
+        /// Whether the card's memory is also the machine's, as on DGX Spark, GH200 and Jetson.
+        let sharesMemory: Bool
+        /// Whether this is a Jetson's GPU with the `nvgpu` driver, whose device nodes differ.
+        let isTegra: Bool
         let needsReset: Bool
         /// The card's compute processes, without graphics-only ones.
         let processes: [Process]
@@ -79,14 +83,16 @@ package struct DriverReport: Equatable, Sendable {
 
     /// The UUIDs of the cards in the output of `nvidia-smi -L`.
     static func uuids(inListing output: String) -> [String] {
-        output.split { $0.isWhitespace || $0 == ")" }.filter { $0.hasPrefix("GPU-") }.map(
-            String.init)
+        let words = output.split { $0.isWhitespace || $0 == ")" }
+        return zip(words, words.dropFirst()).filter { $0 == "(UUID:" && !$1.hasPrefix("MIG-") }.map
+        { String($1) }
     }
 
     /// A product's name without brand, form factor and memory size.
     static func model(of product: String) -> String {
         let words = product.split { $0 == " " || $0 == "-" }.filter { word in
-            !["NVIDIA", "Tesla", "GeForce", "Quadro", "Generation", "GPU", "Edition"].contains(word)
+            !["NVIDIA", "Tesla", "GeForce", "Quadro", "Generation", "GPU", "Edition", "(nvgpu)"]
+                .contains(word)
                 && !["SXM", "PCI", "HBM", "NVL", "DGXS"].contains(where: word.hasPrefix)
                 && !word.hasSuffix("GB")
         }
@@ -99,7 +105,10 @@ package struct DriverReport: Equatable, Sendable {
 
 extension DriverReport.Card {
     fileprivate init?(_ fields: [String: String], _ processes: [DriverReport.Process]) {
-        guard let uuid = fields["uuid"], let minor = figure(fields["minor_number"]) else {
+        let isTegra = fields["product_name"]?.contains("(nvgpu)") == true
+        guard let uuid = fields["uuid"],
+            let minor = figure(fields["minor_number"]) ?? (isTegra ? 0 : nil)
+        else {
             return nil
         }
         self.init(
@@ -112,6 +121,7 @@ extension DriverReport.Card {
             isExclusive: ["Exclusive", "Prohibited"].contains {
                 fields["compute_mode"]?.hasPrefix($0) == true
             },
+            sharesMemory: isTegra || fields["addressing_mode"] == "ATS", isTegra: isTegra,
             needsReset: fields.values.contains {
                 $0.contains("GPU requires reset") || $0.contains("GPU is lost")
             }

@@ -10,6 +10,8 @@ package struct GPUCensus: Sendable {
         var usable: [UInt64: Int] = [:]
         /// The minor numbers of the cards that MIG partitions.
         var sliced: Set<UInt64> = []
+        /// Whether the machine is a Jetson, whose GPU works only with a CDI spec.
+        var isTegra = false
         /// Warnings for the operator.
         var problems: [String] = []
     }
@@ -35,6 +37,8 @@ package struct GPUCensus: Sendable {
     private static let idleDivisor: UInt64 = 64
     /// The most programs outside Magpie that a `GPUReading` lists.
     private static let outsidersMax = 3
+    private static let machineMemoryBytes = UInt64(
+        sysconf(Int32(_SC_PHYS_PAGES)) * sysconf(Int32(_SC_PAGESIZE)))
 
     /// Starts without a driver report.
     package init(excluded: [String] = [], visible: String? = nil) {
@@ -83,6 +87,7 @@ package struct GPUCensus: Sendable {
                 })
         }
         var roll = Roll(sliced: Set(known.filter(\.isSliced).map(\.minor)))
+        roll.isTegra = isTegra
         for (place, card) in cards.enumerated()
         where given?.contains(place) != false && !excluded.map(index).contains(place)
             && !isLost(card.uuid)
@@ -148,47 +153,62 @@ package struct GPUCensus: Sendable {
     /// Describes the offered GPUs; `tasks` lists the tasks' PIDs on each device.
     package func readings(of inventory: DeviceInventory, tasks: DeviceUsers) -> [GPUReading] {
         inventory.offered.compactMap { entry in
-            guard let card = card(of: entry) else { return nil }
-            var reading = GPUReading(entry.device, model: card.model)
-            (reading.memoryBytes, reading.isExclusive) = (card.memoryBytes, card.isExclusive)
-            reading.reservedBytes = card.reservedBytes ?? 0
-            let containers = tasks[entry.device]
-            var processes = card.processes
-            if failure == nil {
-                (reading.usedBytes, reading.percent) = (card.usedBytes, card.percent)
-            } else {
-                // The query failed; assume the last reported processes use the GPU until they exit.
-                processes.removeAll { !Files.exists("/proc/\($0.id)") }
+            card(of: entry).map {
+                reading(of: $0, as: entry.device, containers: tasks[entry.device])
             }
-            // Find the processes outside the tasks that hold the GPU. A PID that is missing from
-            // our `/proc` may belong to such a task, so it does not count.
-            let outsiders = processes.filter { process in
-                containers.map {
-                    !$0.values.joined().contains(process.id) && Files.exists("/proc/\(process.id)")
-                } ?? true
-            }.sorted { $0.usedBytes ?? 0 > $1.usedBytes ?? 0 }
-            let unknown = containers == nil ? card.usedBytes ?? 0 : 0
-            let outside = outsiders.reduce(0) { $0 + ($1.usedBytes ?? unknown) }
-            reading.isBusy = outside > (card.memoryBytes ?? .max) / Self.busyDivisor
-            let others = failure == nil ? Self.unlistedBytes(on: card) : 0
-            reading.outsideMebibytes = UInt32(clamping: (outside + others) >> 20)
-            reading.taskMebibytes = (containers ?? [:]).compactMapValues { ids in
-                let sizes = processes.filter {
-                    ids.contains($0.id) && Files.exists("/proc/\($0.id)")
-                }
-                .compactMap(\.usedBytes)
-                return sizes.isEmpty ? nil : UInt32(clamping: sizes.reduce(0, +) >> 20)
-            }
-            reading.outsiders = outsiders.prefix(Self.outsidersMax).map(Self.describe).joined(
-                separator: ", ")
-            return reading
         }
     }
 
-    /// The card for a device entry; `nil` if unknown or MIG-partitioned.
-    func card(of entry: DeviceCatalog.Entry) -> DriverReport.Card? {
-        known.last { $0.minor == entry.minor && !$0.isSliced }
+    /// Describes one card; `containers` has the PIDs of the tasks that hold it, if any do.
+    func reading(of card: DriverReport.Card, as device: Device, containers: [ContainerID: [Int32]]?)
+        -> GPUReading
+    {
+        var reading = GPUReading(device, model: card.model)
+        // The machine's programs and page cache use such memory too, so a part could not be kept.
+        (reading.memoryBytes, reading.isExclusive) = (
+            card.memoryBytes, card.isExclusive || card.sharesMemory
+        )
+        reading.reservedBytes = card.reservedBytes ?? 0
+        var processes = card.processes
+        if failure == nil {
+            (reading.usedBytes, reading.percent) = (card.usedBytes, card.percent)
+        } else {
+            // The query failed; assume the last reported processes use the GPU until they exit.
+            processes.removeAll { !Files.exists("/proc/\($0.id)") }
+        }
+        // Find the processes outside the tasks that hold the GPU. A PID that is missing from
+        // our `/proc` may belong to such a task, so it does not count.
+        let outsiders = processes.filter { process in
+            containers.map {
+                !$0.values.joined().contains(process.id) && Files.exists("/proc/\(process.id)")
+            } ?? true
+        }.sorted { $0.usedBytes ?? 0 > $1.usedBytes ?? 0 }
+        let unknown = containers == nil && !card.sharesMemory ? card.usedBytes ?? 0 : 0
+        let outside = outsiders.reduce(0) { $0 + ($1.usedBytes ?? unknown) }
+        let size = card.memoryBytes ?? (card.sharesMemory ? Self.machineMemoryBytes : .max)
+        reading.isBusy = outside > size / Self.busyDivisor
+        let others = failure == nil ? Self.unlistedBytes(on: card) : 0
+        reading.outsideMebibytes = UInt32(clamping: (outside + others) >> 20)
+        reading.taskMebibytes = (containers ?? [:]).compactMapValues { ids in
+            let sizes = processes.filter {
+                ids.contains($0.id) && Files.exists("/proc/\($0.id)")
+            }
+            .compactMap(\.usedBytes)
+            return sizes.isEmpty ? nil : UInt32(clamping: sizes.reduce(0, +) >> 20)
+        }
+        reading.outsiders = outsiders.prefix(Self.outsidersMax).map(Self.describe).joined(
+            separator: ", ")
+        return reading
     }
+
+    /// The card for a device entry; `nil` if unknown or MIG-partitioned.
+    func card(of entry: DeviceCatalog.Entry) -> DriverReport.Card? { card(minor: entry.minor) }
+
+    func card(minor: UInt64?) -> DriverReport.Card? {
+        known.last { $0.minor == minor && !$0.isSliced }
+    }
+
+    private var isTegra: Bool { known.contains(where: \.isTegra) }
 
     private func driverFault(offering inventory: DeviceInventory) -> MachineFault? {
         let gpus = inventory.offered.filter { $0.spec.resource == ResourceCounts.gpu }
@@ -201,7 +221,7 @@ package struct GPUCensus: Sendable {
             return isMismatch && needsDriver
                 ? MachineFault(.gpuDriverMismatch) : MachineFault(.gpuDriverFailing, failure)
         }
-        return offersCard && !GPUDriver.hasUVMNode ? MachineFault(.gpuUVMMissing) : nil
+        return offersCard && !isTegra && !GPUDriver.hasUVMNode ? MachineFault(.gpuUVMMissing) : nil
     }
 
     /// The memory that no compute process accounts for, such as a desktop's.
