@@ -148,6 +148,10 @@ private func refusal(_ body: () throws -> Any) -> String {
             HostFacts(["system=Linux x86_64", "libc=\($0)"]).obstacle == nil
         }
         #expect(fits == [true, false, false])
+        let systems = ["Linux aarch64", "Linux riscv64", "Darwin arm64"].map {
+            HostFacts(["system=\($0)", "libc=glibc 2.39"]).obstacle == nil
+        }
+        #expect(systems == [true, false, false])
         let rights = ["uid=0", "uid=7", "own-node=yes", "root-node=yes"].map {
             HostFacts([$0]).rights(wantsRootless: false, isForNewNode: true)
         }

@@ -84,8 +84,8 @@ struct ClusterPlan {
             && rest.contains { $0.state != .dead }
     }
 
-    /// Describes a planned step for the user.
-    func describe(_ step: Step, _ report: HostReport?) -> String {
+    /// Describes a planned step for the user; `own` is the build for the host's architecture.
+    func describe(_ step: Step, _ report: HostReport?, to own: BuildStamp? = nil) -> String {
         var parts: [String]
         switch step {
         case .skip(let cause): return "skip: \(cause)"
@@ -94,7 +94,7 @@ struct ClusterPlan {
         case .join: parts = ["join"]
         case .start, .restart:
             parts = [report?.isManaged == false ? "adopt" : step == .start ? "start" : "restart"]
-            if report?.build != build {
+            if report?.build != own ?? build {
                 parts.append("upgrade" + (report?.build.map { " from \($0)" } ?? ""))
             }
         }

@@ -38,13 +38,14 @@ struct ClusterUpCommand: AsyncParsableCommand {
 
     @Option(
         help: ArgumentHelp(
-            "Unpacked archive to install (default: this client's).", valueName: "dir"),
+            "Unpacked archive for the hosts of its architecture (default: this client's). "
+                + "Repeatable.", valueName: "dir"),
         completion: .directory)
-    var build: String?
+    var build: [String] = []
 
     func run() async throws {
         var spec = try await spec()
-        let build = try ShippedBuild(build)
+        let build = try BuildChoice(build)
         try build.check(spec)
         let unnamed = try SavedCluster().hosts().filter { !spec.hosts.contains($0) }
         let access = try target.access(spec)
@@ -126,11 +127,11 @@ struct ClusterUpCommand: AsyncParsableCommand {
     }
 
     /// Installs the build, first on one host per shared home folder so that the others reuse it.
-    private func install(_ build: ShippedBuild, on hosts: HostGroup) {
-        guard !dryRun else { return hosts.each { try $0.install(build, keeps: false) } }
+    private func install(_ build: BuildChoice, on hosts: HostGroup) {
+        guard !dryRun else { return hosts.each { try build.install(on: $0, keeps: false) } }
         var homes: Set<String?> = []
         let first = hosts.filter { $0.isRoot != false || homes.insert($0.facts?.home).inserted }
-        for group in [first, hosts] { group.each { try $0.install(build) } }
+        for group in [first, hosts] { group.each { try build.install(on: $0) } }
     }
 
     private static func inherit(_ spec: inout ClusterSpec, _ hosts: HostGroup, from all: HostGroup)
@@ -152,7 +153,7 @@ struct ClusterUpCommand: AsyncParsableCommand {
         table.rows += zip(hosts, plan.steps).map { session, step in
             [
                 "\(session.host)", session.isRoot.map { $0 ? "root" : "rootless" } ?? "-",
-                plan.describe(step, session.report),
+                plan.describe(step, session.report, to: session.build),
             ]
         }
         Output.lines(table.lines)

@@ -1,4 +1,5 @@
 import ControlAPI
+import Model
 
 /// Facts that a host's shell reports before any Magpie program has run there.
 struct HostFacts {
@@ -12,12 +13,15 @@ struct HostFacts {
 
     private let values: [String: String]
 
-    private static let system = "Linux x86_64"
     private static let libcMin = [2, 34]
 
     /// Reads the output of `HostScript.facts`.
     init(_ lines: [String]) { values = Dictionary(lines.compactMap(\.keyAndValue)) { $1 } }
 
+    /// The host's architecture; `nil` unless it runs Linux on one that nodes may have.
+    var architecture: Architecture? {
+        Architecture.allCases.first { values["system"] == "Linux \($0)" }
+    }
     var user: String { values["user"] ?? "" }
     /// The host's address that ssh connected to.
     var address: String {
@@ -36,8 +40,9 @@ struct HostFacts {
 
     /// Why the portable build cannot run on the host.
     var obstacle: String? {
-        guard values["system"] == Self.system else {
-            return "it runs \(values["system"] ?? "an unknown system"), and needs \(Self.system)"
+        guard architecture != nil else {
+            return
+                "it runs \(values["system"] ?? "an unknown system"), and needs Linux on x86_64 or aarch64"
         }
         let libc = values["libc"] ?? ""
         let version = libc.split { !$0.isNumber }.compactMap { Int($0) }

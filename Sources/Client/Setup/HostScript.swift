@@ -1,4 +1,5 @@
 import ControlAPI
+import Model
 
 /// The shell scripts that run on hosts before `daemon host` is installed, or after it exits.
 ///
@@ -63,6 +64,19 @@ enum HostScript {
     /// A script that selects this build, and succeeds if it is installed on the host.
     static func choose(_ build: BuildStamp) -> String {
         #"build=$base/builds/\#(build); [ -e "$build/BUILD" ]"#
+    }
+
+    /// A script that prints the stamp of the build that the host's node uses.
+    static let ownBuild = #"cat "$base/hosts/$host/build/BUILD""#
+
+    /// A script that fails if the host sees a build for another architecture, as in a shared home.
+    ///
+    /// The links to `client` and `daemon` there could serve only one.
+    static func hasOnlyBuilds(for architecture: Architecture) -> String {
+        // Byte 18 of an ELF file is its machine.
+        let other = architecture == .amd64 ? 183 : 62
+        return
+            #"! for file in "$base"/builds/*/client; do od -An -tu1 -j18 -N1 "$file"; done 2>/dev/null | grep -qw \#(other)"#
     }
 
     /// A script that selects an installed build, preferring the one that the host's node uses; it

@@ -1,6 +1,7 @@
 import APIClient
 import Console
 import ControlAPI
+import Model
 
 /// A host's connection and known state during one command.
 ///
@@ -10,6 +11,8 @@ final class HostSession: @unchecked Sendable {
     private(set) var facts: HostFacts?
     /// Whether the host's node runs as root; `nil` until the shell has the privileges it needs.
     private(set) var isRoot: Bool?
+    /// The build that this command has selected for the host.
+    private(set) var build: BuildStamp?
     private(set) var hasAgent = false
     private(set) var report: HostReport?
     /// The latest reply to a request that was not quiet.
@@ -96,8 +99,14 @@ final class HostSession: @unchecked Sendable {
     // MARK: Programs
 
     /// Copies the build to the host if it is missing, and selects it to run `daemon host agent`.
-    func install(_ build: ShippedBuild, keeps: Bool = true) throws {
+    func install(_ build: ShippedBuild, packedWith native: ShippedBuild?, keeps: Bool) throws {
+        self.build = build.stamp
         guard try !shell.run(HostScript.choose(build.stamp)).succeeded else { return }
+        guard try shell.run(HostScript.hasOnlyBuilds(for: build.architecture)).succeeded else {
+            throw ClientFailure(
+                "it shares ~/.local/lib/magpie with hosts of another architecture; log in as a user "
+                    + "with sudo, or as one with another home")
+        }
         let disk = try shell.run(HostScript.room).required(to: "make room for the programs")
         let fields = disk.last?.split(separator: " ") ?? []
         let neededMiB = (build.sizeBytes + Self.spareSizeBytes) >> 20
@@ -115,7 +124,7 @@ final class HostSession: @unchecked Sendable {
             )
         }
         say("copying the build \(build.stamp)\(keeps ? "" : ", only for the checks")")
-        for (index, archive) in try build.archives().enumerated() {
+        for (index, archive) in try build.archives(packedWith: native).enumerated() {
             let script = HostScript.unpack(sizeBytes: archive.count, isCompressed: index > 0)
             try shell.run(script, input: archive, awaiting: "the programs to be unpacked")
                 .required(to: "unpack the programs")
@@ -125,6 +134,14 @@ final class HostSession: @unchecked Sendable {
             awaiting: "the programs to reach the disk"
         )
         .required(to: "store the programs")
+    }
+
+    /// Selects the build of the host's node, if that is of the same commit as `other`.
+    func chooseOwnBuild(asOldAs other: BuildStamp) throws -> Bool {
+        let own = try shell.run(HostScript.ownBuild).lines.last.flatMap(BuildStamp.init(line:))
+        guard let own, own.isAsOld(as: other) else { return false }
+        build = own
+        return try shell.run(HostScript.choose(own)).succeeded
     }
 
     /// Removes a build that was copied only for a dry run.

@@ -19,7 +19,8 @@ struct Rollout {
             session.failure = cause
         }
         if !due(.start, .restart, .bootstrap, .join).isEmpty { try await change() }
-        let network = NetworkCheck(hosts: hosts + others.filter { $0.report?.build == plan.build })
+        let network = NetworkCheck(
+            hosts: hosts + others.filter { $0.report?.build?.isAsOld(as: plan.build) == true })
         let closed = network.closedPorts()
         if !NetworkCheck.agree(reports, with: closed) {
             try await renewReports { NetworkCheck.agree($0, with: closed) }
@@ -51,7 +52,7 @@ struct Rollout {
     /// Starts, restarts or bootstraps nodes; returns the host whose failure ends the rollout.
     private func changeMembers() async throws -> HostSession? {
         let changing = due(.start).filter {
-            $0.report?.changes.isEmpty == false || $0.report?.build != plan.build
+            $0.report?.changes.isEmpty == false || $0.report?.build != $0.build
         }
         // Start in parallel, since the nodes may need each other for a quorum.
         let hasQuorum = (hosts + others).contains { $0.report?.hasQuorum == true }

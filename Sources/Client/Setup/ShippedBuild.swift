@@ -1,6 +1,7 @@
 import Console
 import ControlAPI
 import Foundation
+import Model
 import OperatingSystem
 import Synchronization
 
@@ -9,7 +10,8 @@ final class ShippedBuild: Sendable {
     let stamp: BuildStamp
     /// The build's total size.
     let sizeBytes: Int
-    private let folder: String
+    let architecture: Architecture
+    let folder: String
     private let packed = Mutex<[[UInt8]]>([])
 
     /// Finds the portable build in `chosen`, a folder or an unpacked archive; by default, this
@@ -32,21 +34,11 @@ final class ShippedBuild: Sendable {
                     + "of the wheel or the archive (Scripts/package makes both), or name the "
                     + "unpacked archive with --build")
         }
-        (self.folder, self.stamp) = (folder, stamp)
+        (self.folder, self.stamp) = (Files.realPath(folder), stamp)
+        let head = Descriptor(path: "\(folder)/daemon")?.read(limit: Architecture.elfHeadSizeBytes)
+        architecture = Architecture(elfHead: head ?? []) ?? .current
         sizeBytes = try FileManager.default.subpathsOfDirectory(atPath: folder).reduce(0) {
             $0 + Int(Files.size("\(folder)/\($1)") ?? 0)
-        }
-    }
-
-    /// Validates the daemon options in `spec` by running this build's daemon.
-    func check(_ spec: ClusterSpec) throws {
-        guard !spec.settings.isEmpty || !spec.additions.isEmpty else { return }
-        let agent = try ChildProcess(Invocation(["\(folder)/daemon", "host", "agent"]))
-        try spec.check {
-            try agent.send(HostLine.encode(HostRequest.check(option: $0.option, values: $0.values)))
-            let line = try agent.line()
-            guard let reply: HostReply = HostLine.decode(line) else { return line }
-            return reply.failure
         }
     }
 
@@ -54,24 +46,27 @@ final class ShippedBuild: Sendable {
     ///
     /// The first contains the build's own zstd, which unpacks the second. Hosts may have only gzip,
     /// which is so slow that it would dominate the run time of `client cluster up`.
-    func archives() throws -> [[UInt8]] {
+    ///
+    /// `native` is a build whose zstd runs on this machine.
+    func archives(packedWith native: ShippedBuild?) throws -> [[UInt8]] {
         try packed.withLock { packed in
             if packed.isEmpty {
                 packed = try [
                     "./helpers/zstd ./lib*.so*",
                     // These options let zstd deduplicate code that client and daemon share.
-                    "--sort=name -I './helpers/zstd -T0 --long=27' "
+                    "--sort=name -I 'zstd -T0 --long=27' "
                         + "--exclude=./helpers/zstd --exclude='./lib*.so*' .",
-                ].map(pack)
+                ].map { try pack($0, native) }
             }
             return packed
         }
     }
 
-    private func pack(_ arguments: String) throws -> [UInt8] {
+    private func pack(_ arguments: String, _ native: ShippedBuild?) throws -> [UInt8] {
         let script = #"cd "$0" && tar --mode=a+rX,u+w,go-w -chf - "# + arguments
+        let path = (native.map { "\($0.folder)/helpers:" } ?? "") + "/usr/bin:/bin"
         let tar = try ProgramResult(
-            running: ["/bin/sh", "-c", script, folder], environment: ["PATH": "/usr/bin:/bin"])
+            running: ["/bin/sh", "-c", script, folder], environment: ["PATH": path])
         guard tar.code == 0 else {
             throw ClientFailure("cannot pack \(folder): \(tar.errors.joined(separator: " "))")
         }

@@ -33,5 +33,8 @@ package struct BuildStamp: Codable, Hashable, Sendable, CustomStringConvertible 
         order.lexicographicallyPrecedes(other.order)
     }
 
+    /// Whether both builds are of one version and commit, as those for two architectures must be.
+    package func isAsOld(as other: BuildStamp) -> Bool { order == other.order }
+
     private var order: [UInt64] { version.split(separator: ".").map { UInt64($0) ?? 0 } + [time] }
 }
