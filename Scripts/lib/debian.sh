@@ -11,21 +11,25 @@ debian_sources() {
         'Identifier: Packages' 'Origin: Debian' 'Component: main' | sort -u
 }
 
-bootstrap_debian() {
-    local sources settings include=()
+# bootstrap_release RELEASE DIRECTORY OPTION...: runs mmdebstrap with this machine's mirrors and apt settings.
+bootstrap_release() {
+    local sources apt_settings=$2.apt.conf include=()
     install_packages mmdebstrap
     [ -n "$(debian_sources)" ] || apt-get update -qq
-    sources=$(debian_sources)
+    sources=$(debian_sources | sed -E "s/ [a-z]+(-[a-z]+)? main$/ $1\1 main/; / sid-/d")
     [ -n "$sources" ] || fail "apt has no Debian mirror on this machine"
     [[ $sources != *"deb https:"* ]] || include=(--include=ca-certificates)
     # Copy apt's proxy settings and the like. Hooks and extra indexes need programs that the new system lacks.
-    settings=$1.apt.conf
-    apt-config dump --no-empty Acquire | grep -v '^Acquire::IndexTargets' >"$settings"
-    mmdebstrap --mode=root --variant=apt "${include[@]}" --aptopt="$settings" \
-        --dpkgopt=force-unsafe-io --dpkgopt='path-exclude=/usr/share/doc/*' \
-        --dpkgopt='path-include=/usr/share/doc/magpie/*' --skip=cleanup/apt/lists \
-        "$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)" "$1" - <<<"$sources"
-    rm "$settings"
+    apt-config dump --no-empty Acquire | grep -v '^Acquire::IndexTargets' >"$apt_settings"
+    mmdebstrap --mode=root "${include[@]}" --aptopt="$apt_settings" --dpkgopt=force-unsafe-io "${@:3}" \
+        "$1" "$2" - <<<"$sources" || return
+    rm "$apt_settings"
+}
+
+bootstrap_debian() {
+    bootstrap_release "$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)" "$1" --variant=apt \
+        --dpkgopt='path-exclude=/usr/share/doc/*' --dpkgopt='path-include=/usr/share/doc/magpie/*' \
+        --skip=cleanup/apt/lists
 }
 
 # minimal_debian DIRECTORY [PACKAGE...]: makes a system that has only apt and these packages.

@@ -43,8 +43,7 @@ open_lab() {
         [ -n "$wheel" ] || wheel=$(test_wheel "$lab" ${2:+--from "$2"})
         wait $! || fail "could not make a Debian system: $(tail "$lab/system.log")"
         if [ -n "$lab_vm" ]; then
-            guest_system=$(vm_system "${lab_packages[@]}" polkitd libpam-systemd dbus-user-session uidmap \
-                "${lab_vm_packages[@]}" "${extras[@]}")
+            guest_system=$(lab_vm_system "${extras[@]}")
             ln -s "$guest_system" "$lab/$lab_vm.vm"
         fi
         add_accounts
@@ -57,6 +56,11 @@ open_lab() {
     ip link add lab type bridge
     ip link set lab up
     add_hosts laptop
+}
+
+# lab_vm_system PACKAGE...: prints the path of the virtual machine's system.
+lab_vm_system() {
+    vm_system "${lab_packages[@]}" polkitd libpam-systemd dbus-user-session uidmap "${lab_vm_packages[@]}" "$@"
 }
 
 in_system() { env -i PATH=/usr/sbin:/usr/bin unshare --root="$1" "${@:2}"; }
@@ -118,12 +122,15 @@ make_container() {
 
 # make_vm HOST ADDRESS
 make_vm() {
+    local script
     # With xino all files have one device number, so programs that stay on one file system see them all.
     mount -t overlay guest "$lab/$1" -o "xino=on,lowerdir=$lab/$1.vm,upperdir=$lab/$1.upper,workdir=$lab/$1.work"
     name_host "$1"
     add_users "$lab/$1"
     cp -a "$lab/system/etc/"{hosts,ssh} "$lab/$1/etc/"
-    in_system "$lab/$1" bash -s "$2" <"$root/Tests/Scenarios/Machines/$lab_vm_setup"
+    for script in set-up-network $lab_vm_setup; do
+        in_system "$lab/$1" bash -s "$2" <"$root/Tests/Scenarios/Machines/$script"
+    done
     make_disk "$lab/$1" "$lab/$1.disk"
     umount "$lab/$1"
     # An extra bridge lets `on` reach the VM while its link to the lab is down.

@@ -47,11 +47,11 @@ debian_licences() {
 
 # swift_licences DIRECTORY PROGRAMS: writes the licences of what the Swift build has linked in.
 swift_licences() {
-    local checkouts=$2/../../checkouts file swift
+    local checkouts=$2/../../checkouts file swift=/usr/lib/swift
     [ -d "$checkouts" ] || checkouts=$root/.build/checkouts
     [ -d "$checkouts" ] ||
         echo "The Swift packages' licences are left out; run 'swift package resolve' before you pack for others." >&2
-    swift=$(swift -print-target-info | jq -r .paths.runtimeResourcePath)
+    ! command -v swift >/dev/null || swift=$(swift -print-target-info | jq -r .paths.runtimeResourcePath)
     for file in "$checkouts"/*/{LICENSE,NOTICE}* "$swift/../../share/swift/LICENSE.txt" \
         /usr/share/doc/libicu[0-9]*/copyright; do
         [ ! -f "$file" ] || cat "$file" >>"$1/$(basename "${file%/*}")"

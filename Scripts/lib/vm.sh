@@ -7,26 +7,29 @@ source "$(dirname "${BASH_SOURCE[0]}")/nodes.sh"
 # shellcheck source=Scripts/lib/debian.sh
 source "$root/Scripts/lib/debian.sh"
 
-# The machine's release of Debian, and more options for its kernel.
-vm_release=bookworm vm_kernel_options=''
+# The machine's release of Debian, its architecture, and more options for its kernel.
+# A system for arm64 is made under `emulating`; see cross.sh.
+vm_release=bookworm vm_architecture=amd64 vm_kernel_options=''
 
 # vm_system PACKAGE...: installs the emulator, and prints the path of a system that boots and has these packages.
 # It is made once for each list of packages, and kept beside the build.
 vm_system() {
-    local packages="systemd-sysv dbus linux-image-amd64 kmod iproute2 procps util-linux $*" system
+    local packages="systemd-sysv dbus linux-image-$vm_architecture kmod iproute2 procps util-linux $*" system
     [ "$(uname -m)" = x86_64 ] || skip "needs x86-64"
-    install_packages qemu-system-x86 mmdebstrap e2fsprogs >&2
+    local emulator=qemu-system-x86
+    [ "$vm_architecture" = amd64 ] || emulator=qemu-system-arm
+    install_packages "$emulator" e2fsprogs >&2
     system=$root/.build/vm/system-$(cksum <<<"$vm_release $packages" | cut -d" " -f1)
     if [ ! -d "$system" ]; then
         rm -rf --one-file-system "$system.new"
         mkdir -p "$(dirname "$system")"
         # A small initrd is made and unpacked much sooner.
         # shellcheck disable=SC2016
-        mmdebstrap --variant=minbase --include="$packages" --dpkgopt=force-unsafe-io --essential-hook='
+        bootstrap_release "$vm_release" "$system.new" --variant=minbase --include="$packages" \
+            --architectures="$vm_architecture" --skip=check/qemu --essential-hook='
             mkdir -p "$1/etc/initramfs-tools/conf.d" "$1/usr/share/initramfs-tools/modules.d"
             echo MODULES=list >"$1/etc/initramfs-tools/conf.d/vm"
-            printf "%s\n" virtio_pci virtio_blk ext4 >"$1/usr/share/initramfs-tools/modules.d/vm"' \
-            "$vm_release" "$system.new" - < <(debian_sources | sed -E "s/ [a-z]+(-[a-z]+)? main$/ $vm_release\1 main/") >&2 || return
+            printf "%s\n" virtio_pci virtio_blk ext4 >"$1/usr/share/initramfs-tools/modules.d/vm"' >&2 || return
         mv "$system.new" "$system"
     fi
     echo "$system"
@@ -40,11 +43,14 @@ make_disk() {
 
 # set_emulator SYSTEM DISK: sets `emulator` to a command that boots DISK with SYSTEM's kernel, and prints its console.
 set_emulator() {
-    local kernel='root=/dev/vda rw console=ttyS0 loglevel=3 systemd.unified_cgroup_hierarchy=1'
-    emulator=(
-        qemu-system-x86_64 -accel "${MAGPIE_VM_ACCEL:-tcg}" -cpu 'max,arch-capabilities=off' -smp 2 -m 4G -nographic
-        -kernel "$1"/boot/vmlinuz-* -initrd "$1"/boot/initrd.img-*
-        -append "$kernel $vm_kernel_options systemd.mask=serial-getty@ttyS0.service systemd.show_status=no"
+    local kernel='root=/dev/vda rw loglevel=3 systemd.unified_cgroup_hierarchy=1 systemd.show_status=no' console=ttyS0
+    emulator=(qemu-system-x86_64 -accel "${MAGPIE_VM_ACCEL:-tcg}" -cpu 'max,arch-capabilities=off')
+    # This is the core of Graviton 2. Later ones sign pointers, which is slow to emulate.
+    [ "$vm_architecture" = amd64 ] ||
+        console=ttyAMA0 emulator=(qemu-system-aarch64 -machine virt -cpu neoverse-n1 -global virtio-net-pci.romfile=)
+    emulator+=(
+        -smp 2 -m 4G -nographic -kernel "$1"/boot/vmlinuz-* -initrd "$1"/boot/initrd.img-*
+        -append "$kernel console=$console $vm_kernel_options systemd.mask=serial-getty@$console.service"
         -drive "file=$2,if=virtio,format=raw,cache=unsafe"
     )
 }
