@@ -70,6 +70,7 @@ nav:
   - Scale:
       - Docs/Guides/Resources.md
       - Docs/Guides/GPUs.md
+      - Docs/Guides/Architectures.md
       - Docs/Guides/Queue.md
       - Docs/Guides/Retries.md
       - Docs/Guides/LongJobs.md
