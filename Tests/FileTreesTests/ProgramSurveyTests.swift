@@ -25,8 +25,11 @@ import Testing
                 [0x7F] + "ELF".utf8 + [UInt8](repeating: 0, count: 14) + [machine, 0], to: name)
             if !name.contains(".") { _ = try scratch.shell("chmod +x \(name)") }
         }
-        let found = try ProgramSurvey.architecture(
-            in: [PackSource(path: scratch.path)], preferring: ["script", named ?? ""])
-        #expect(found == expected)
+        let survey = try ProgramSurvey(
+            of: [PackSource(path: scratch.path)],
+            names: [["script"], [named ?? ""], named == nil ? [] : ["run", "tool"]])
+        #expect(
+            (named == nil ? survey.typicalProgram : survey.namedProgram)?.architecture == expected)
+        #expect(named != nil || survey.namedProgram == nil)
     }
 }

@@ -118,6 +118,27 @@ import Testing
         #expect(cluster.starts.count == 2 && used(cluster) == [.arm64])
     }
 
+    @Test func `a step whose parents or programs differ has to choose`() throws {
+        let cluster = try cluster()
+        cluster.submit(1, withFiles { $0.askedArchitecture = .only(.arm64) })
+        cluster.submit(2, withFiles())
+        let parents = [1, 2].map { (number: UInt64) in
+            var parent = Dependency(on: FileCluster.task(number), .success)
+            parent.upload = ""
+            return parent
+        }
+        let steps = [
+            withFiles { $0.dependencies = parents },
+            withFiles { ($0.dependencies, $0.programArchitecture) = ([parents[0]], .amd64) },
+        ]
+        for (number, var step) in zip(UInt64(3)..., steps) {
+            let refusal = cluster.submit(number, step)?.refusal
+            #expect(refusal?.message.contains("choose one with --arch") == true)
+            step.askedArchitecture = .only(.arm64)
+            #expect(cluster.submit(number, step)?.refusal == nil)
+        }
+    }
+
     @Test(arguments: [(2, [.amd64]), (3, [.arm64]), (4, [])] as [(Int, Set<Architecture>)])
     func `all ranks get an architecture that has enough nodes`(
         count: Int, expected: Set<Architecture>

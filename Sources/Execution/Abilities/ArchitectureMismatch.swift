@@ -10,9 +10,10 @@ package struct ArchitectureMismatch: Hashable, Sendable {
 
     private let own, wanted: String
     private let cause: Cause
+    private let isJob: Bool
 
     init(_ spec: TaskSpec, own: String, wanted: String) {
-        (self.own, self.wanted) = (own, wanted)
+        (self.own, self.wanted, isJob) = (own, wanted, spec.isSupervisedJob)
         cause =
             if spec.software?.architecture != nil {
                 .software
@@ -43,13 +44,15 @@ package struct ArchitectureMismatch: Hashable, Sendable {
 
     /// How to make the task run.
     var remedy: String {
-        switch cause {
+        let option = "\(isJob ? "-C" : "--arch") \(own)"
+        return switch cause {
         case .software, .option: "add a node with the architecture \(wanted)"
         case .image(let name):
-            "submit the task with an image for \(own): client image pull --arch \(own) --name NAME \(name)"
-        case .programs: "if the task runs none of those programs, submit it with --arch \(own)"
-        case .ranks: "to use those nodes instead, submit the task with --arch \(own)"
-        case .files: "if it has only scripts and data, submit the task with --arch any"
+            "submit the task with an image for \(own); from a registry: client image pull --arch \(own) --name NAME \(name)"
+        case .programs: "if the task runs none of those programs, submit it with \(option)"
+        case .ranks: "if enough nodes are \(own), submit the task with \(option)"
+        case .files:
+            "if it has only scripts and data, submit the task with \(isJob ? option : "--arch any")"
         }
     }
 }

@@ -1,15 +1,28 @@
 package import Model
 
-/// Finds the architecture for which the ELF files of an upload are built.
-package enum ProgramSurvey {
-    /// The architecture of the ELF files with one of `names`, or else of all; `nil` if there are
-    /// none, or they differ.
+/// The architectures for which the ELF files of an upload are built.
+package struct ProgramSurvey: Sendable {
+    /// An ELF file.
+    package struct Program: Sendable {
+        /// The file's path in the upload.
+        package let path: TreePath
+        /// The architecture that runs it.
+        package let architecture: Architecture
+    }
+
+    private var named: [[Architecture: TreePath]]
+    private var all: [Architecture: TreePath] = [:]
+
+    /// A file that the first matching set of names has found; `nil` if its finds differ.
+    package var namedProgram: Program? { named.first { !$0.isEmpty }.flatMap(Self.only) }
+    /// One of the files; `nil` unless all have one architecture.
+    package var typicalProgram: Program? { Self.only(all) }
+
+    /// Opens the executable files, libraries and object files in `sources`.
     ///
-    /// Only executable files, libraries and object files are opened.
-    package static func architecture(in sources: [PackSource], preferring names: Set<String>)
-        throws -> Architecture?
-    {
-        var (named, all) = (Set<Architecture>(), Set<Architecture>())
+    /// `names` are sets of file names, the likeliest to be run first.
+    package init(of sources: [PackSource], names: [Set<String>]) throws {
+        named = names.map { _ in [:] }
         try SelectedWalk(sources, options: PackOptions()).run { item in
             guard item.status.kind == .file else { return }
             let name = String(
@@ -23,9 +36,14 @@ package enum ProgramSurvey {
                     .read(limit: Architecture.elfHeadSizeBytes),
                 let found = Architecture(elfHead: head)
             else { return }
-            all.insert(found)
-            if names.contains(name) { named.insert(found) }
+            all[found] = item.path
+            if let rank = names.firstIndex(where: { $0.contains(name) }) {
+                named[rank][found] = item.path
+            }
         }
-        return [named, all].first { $0.count == 1 }?.first
+    }
+
+    private static func only(_ files: [Architecture: TreePath]) -> Program? {
+        files.count == 1 ? files.first.map { Program(path: $1, architecture: $0) } : nil
     }
 }

@@ -30,10 +30,18 @@ extension TaskSpec {
         architecture = nil
         guard asked == nil, staysOnOneArchitecture else { return }
         let offered = Architecture.offered(by: members)
-        if let built = programArchitecture, offered.contains(built) { return settle(on: built) }
         let parents = dependencies.filter { $0.upload != nil }.compactMap {
             table.record($0.parent)?.spec.requiredArchitecture.flatMap { Architecture($0) }
         }
+        let built = offered.filter { $0 == programArchitecture }
+        guard offered.filter((parents + built).contains).count < 2 else {
+            throw Refusal(
+                .invalid,
+                "the task's programs and the files that it takes from other steps are not of one "
+                    + "architecture; choose one with \(isSupervisedJob ? "-C" : "--arch") x86_64 or aarch64"
+            )
+        }
+        if let built = built.first { return settle(on: built) }
         let wishes = (parents + [localArchitecture ?? .amd64] + offered).filter(offered.contains)
         let fitting = offered.count > 1 ? wishes.first { fits($0, members) } : nil
         settle(on: fitting ?? wishes.first ?? localArchitecture ?? .amd64)
@@ -50,8 +58,8 @@ extension TaskSpec {
         guard case .image(let name, let digest?) = rootfs else {
             return software?.architecture.flatMap { Architecture($0) }.map {
                 (
-                    $0, "the task's environment",
-                    "omit --arch, or add --without-env and use the nodes' software or an --image"
+                    $0, "the software that the task gets from your machine",
+                    "omit --arch, or use the nodes' software or an --image: add --without-env, and omit any --with"
                 )
             }
         }
@@ -60,7 +68,7 @@ extension TaskSpec {
         return (
             catalog.architecture(of: digest, named: name) ?? architecture ?? .amd64,
             "the image \(name)",
-            "a name has one architecture, so pull the other under a name of its own: client image pull --arch \(other) --name NAME \(name)"
+            "a name has one architecture, so give the other a name of its own; for an image from a registry: client image pull --arch \(other) --name NAME \(name)"
         )
     }
 

@@ -35,16 +35,23 @@ builds_and_runs_a_program() {
         prints built in_project client run ./arm-tool
         prints x86_64 in_project client run ./x86-tool -m
     done
+    in_project sh -c 'printf "#!/bin/sh\n./arm-tool\n" >job.sh'
+    prints built in_project client run sh job.sh
+    says 0 'arm-tool is built for aarch64, so' in_project client run --arch any sh job.sh
+    in_project client slurm sbatch --wait -C aarch64 -o job.out --wrap 'uname -m'
+    prints aarch64 in_project cat job.out
+    laptop install -D project/arm-tool tools/arm-tool
+    prints built client run --with tools arm-tool
     in_project client run -d --name misfit --constraint @node=gpu3 ./x86-tool
     says 0 "gpu3 .*architecture aarch64, and the task's files hold programs for x86_64" client why misfit
     client cancel misfit
-    in_project rm arm-tool x86-tool
+    in_project rm arm-tool
 }
 
 passes_a_program_to_the_next_step() {
     in_project client run -d --name compile --arch arm64 gcc -o step main.c
     prints built in_project client run --after compile ./step
-    in_project rm -f step
+    in_project rm -f step x86-tool
 }
 
 resumes_a_checkpoint() {

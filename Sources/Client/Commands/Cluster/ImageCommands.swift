@@ -2,6 +2,7 @@ import APIClient
 import ArgumentParser
 import Console
 import ControlAPI
+import Model
 import Secrets
 
 /// `client image`: the images of the cluster.
@@ -38,7 +39,9 @@ struct ImageListCommand: AsyncParsableCommand {
     static func table(_ images: [ImageView], isWide: Bool) -> Table {
         var table = Table(
             header: ["NAME", "IMAGE", "SIZE", "HERE", "NAMED"] + (isWide ? ["NODE", "OWNER"] : []))
-        let hasArchitectures = Set(images.compactMap(\.arch)).count > 1
+        let hasArchitectures = images.compactMap(\.arch).contains {
+            $0 != "\(Architecture.current)"
+        }
         if hasArchitectures { table.rows[0].append("ARCH") }
         for image in images {
             let digest = String(image.digest.dropFirst("sha256:".count))

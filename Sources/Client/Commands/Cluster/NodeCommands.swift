@@ -3,6 +3,7 @@ import ArgumentParser
 import Console
 import ControlAPI
 import Foundation
+import Model
 
 /// `client nodes`: lists and administers the cluster's members.
 struct NodesCommand: AsyncParsableCommand {
@@ -64,7 +65,9 @@ struct NodesListCommand: AsyncParsableCommand {
         let isDaemonOlder = nodes.allSatisfy { $0.problems == nil }
         let current = nodes.filter(\.state.isMember)
         let hasVersions = !isWide && Set(current.map(\.version)).count > 1
-        let hasArchitectures = Set(current.compactMap(\.arch)).count > 1
+        let hasArchitectures = current.compactMap(\.arch).contains {
+            $0 != "\(Architecture.current)"
+        }
         let hasStores = isWide && nodes.contains { $0.store != nil }
         var table = Table(
             header: ["NAME", "STATE", "ADDRESS", "LOCK", "TASKS", "LOAD", "CPUS", "MEMORY"]

@@ -8,6 +8,8 @@ struct JobPlacement {
     let partition: String
     private(set) var nodes: [NodeView]
     private(set) var labels: [String] = []
+    /// The architecture that `--constraint` names.
+    private(set) var architecture: Architecture?
 
     /// Applies `--partition`, `--constraint`, `--nodelist` and `--exclude` to the cluster's nodes.
     ///
@@ -28,7 +30,11 @@ struct JobPlacement {
         }
         for name in features.split(whereSeparator: "&,".contains).map(String.init) {
             let label = name.isAssignment ? name : "\(NodeView.featureKey)=\(name)"
-            try require(label, for: "Invalid feature specification")
+            if let kind = Architecture(name), !all.contains(where: { $0.labels.contains(label) }) {
+                try require(kind)
+            } else {
+                try require(label, for: "Invalid feature specification")
+            }
         }
         if let gpuType {
             try require("gpu=\(gpuType)", for: "Invalid generic resource (gres) specification")
@@ -46,6 +52,15 @@ struct JobPlacement {
         throw ClientFailure(
             "\(subject): no node that could run the job has the label \(label); see: client nodes"
                 + (label.hasPrefix(GPULabel.prefix) ? " --gpus" : ""))
+    }
+
+    private mutating func require(_ kind: Architecture) throws {
+        nodes = nodes.filter { $0.arch ?? "\(Architecture.amd64)" == "\(kind)" }
+        architecture = kind
+        guard nodes.isEmpty else { return }
+        throw ClientFailure(
+            "Invalid feature specification: no node that could run the job is \(kind); see: client nodes"
+        )
     }
 
     /// Applies `--nodelist`, which restricts the job to the listed nodes.

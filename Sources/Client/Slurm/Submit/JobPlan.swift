@@ -74,6 +74,7 @@ struct JobPlan {
         spec.volumes = origin.folder.shared.map { "\($0):\($0)" }.nonEmpty
         spec.workdir = origin.folder.isShared ? origin.folder.path : nil
         spec.constraints = placement.labels.nonEmpty
+        spec.arch = placement.architecture?.description ?? spec.arch
         (spec.container.hostname, spec.graceSeconds) = (ContainerOptions.nodeHostname, 30)
         if origin.access.hostNetwork == true { spec.container.network = "host" }
         if nodeCount > 1 { (spec.nodes, spec.launcher) = (UInt32(nodeCount), true) }

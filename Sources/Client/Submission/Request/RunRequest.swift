@@ -125,7 +125,7 @@ package struct RunRequest {
             }
         }
         var submission = FileSubmission(request, plan.uploads, files, entries: list, to: api)
-        submission.leftBehind = plan.leftBehind
+        (submission.leftBehind, submission.script) = (plan.leftBehind, script)
         if linksFolder || files.project != nil {
             submission.linkFolder(logicalPath: ProcessInfo.processInfo.environment["PWD"])
         }

@@ -120,6 +120,7 @@ package struct CurrentFiles {
         }
         var submission = FileSubmission(
             SubmitRequest(id: id, spec: plan.spec, ack: ack), plan.uploads, options, to: api)
+        submission.isRetry = true
         try await submission.upload(caches: UploadCacheFolder())
         var view = try submission.uploadedSpec()
         guard view.files != nil else {

@@ -19,6 +19,8 @@ struct SoftwareNeeds {
     /// Whether the upload may contain programs, because it includes an interpreter or a folder that
     /// the user specified.
     private(set) var sendsPrograms = false
+    /// Whether the upload includes an environment or an interpreter.
+    private(set) var sendsInterpreter = false
     /// The variables set by activating the environments; on a conflict, the earlier environment
     /// wins.
     private(set) var variables: [String: String] = [:]
@@ -93,6 +95,7 @@ struct SoftwareNeeds {
             return parts.append(.init(path: real))
         }
         environments.append(environment)
+        sendsInterpreter = true
         parts.append(.init(path: real, kind: .installed, interpreter: environment.interpreter))
     }
 
@@ -207,7 +210,7 @@ struct SoftwareNeeds {
         for folder in isWide ? ["\(prefix)/bin", "\(prefix)/lib"] : [prefix] {
             guard let real = needed(folder), isNarrow(real) else { continue }
             parts.append(.init(path: real, kind: .installed, interpreter: python, omitted: unused))
-            sendsPrograms = true
+            (sendsPrograms, sendsInterpreter) = (true, true)
         }
     }
 

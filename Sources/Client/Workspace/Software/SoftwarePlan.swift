@@ -19,6 +19,8 @@ package struct SoftwarePlan: Sendable {
     /// The real paths of the folders with Python's installed packages.
     let siteFolders: [String]
     let layout: SoftwareLayout
+    /// Whether an environment or an interpreter of this machine is among the folders.
+    let hasInterpreter: Bool
 
     /// The container folder in which the `uv` executable is mounted by itself, since its local
     /// folder, such as `~/.local/bin`, also holds other programs.
@@ -44,6 +46,7 @@ package struct SoftwarePlan: Sendable {
             })
         (self.layout, moduleFolders) = (layout, needs.moduleFolders)
         (warnings, siteFolders) = (needs.warnings.distinct, needs.siteFolders)
+        hasInterpreter = needs.sendsInterpreter
         let rules = IgnoreContext(environment: choice.variables) { Output.notice($0) }
         guard !tops.isEmpty || !choice.models.isEmpty || choice.fromHome?.plotSettings != nil else {
             return

@@ -13,6 +13,10 @@ import OperatingSystem
 package struct FileSubmission {
     /// Whether the client stays with the task until it ends.
     package var isAttached = false
+    /// Whether only the files are used, for a retry that has options of its own.
+    package var isRetry = false
+    /// A Slurm job's script, which may name the programs that it runs.
+    package var script: String?
     private let api: BlobAPI
     private let plan: UploadPlan
     private let files: FileOptions
@@ -137,7 +141,7 @@ package struct FileSubmission {
         guard plain.spec.files != nil || plan.fallbackProgram != nil else { return }
         do {
             try await reporting(code: 125) {
-                let isMixed = try await api.checkSupport().count > 1
+                let offered = try await api.checkSupport()
                 let caches = caches()
                 let notices = UploadNotices(
                     for: plain.spec, beside: plan.software, in: plan.project)
@@ -149,9 +153,11 @@ package struct FileSubmission {
                 let inputs = plan.sources.isEmpty ? nil : try await send(caches, notices)
                 request.spec.software = try await software
                 request.spec.command = plan.command
-                if isMixed, inputs != nil {
-                    request.spec.localPrograms = try await programArchitecture
+                let placement = try await onThread { [plan, script] in
+                    try ProgramPlacement(of: plan, script: script, offered: offered)
                 }
+                let notice = placement?.apply(to: &request.spec)
+                if !isRetry { Output.notice(notice) }
                 request.spec.files = FilesView(
                     inputs: inputs.map { TreeView($0) }, download: plain.spec.files?.download,
                     program: plan.fallbackProgram)
@@ -162,18 +168,6 @@ package struct FileSubmission {
                 throw failure
             }
             omission = failure.message
-        }
-    }
-
-    /// The architecture of the uploaded programs; those that the command names count first.
-    private var programArchitecture: String? {
-        get async throws {
-            let names = plan.command.flatMap {
-                $0.split { $0.isWhitespace || "/;&|()'\"".contains($0) }
-            }
-            return try await onThread { [sources = plan.sources] in
-                try ProgramSurvey.architecture(in: sources, preferring: Set(names.map(String.init)))
-            }?.description
         }
     }
 

@@ -35,7 +35,21 @@ struct Receipt: Sendable {
         {
             notices.append("no message is sent until you say where to: client notify set URL")
         }
+        if let text = node.spec(of: task).flatMap({ Self.detour(of: $0, node.architectures) }) {
+            notices.append(text)
+        }
         if let text = wait?.text { notices.append(text) }
+    }
+
+    /// Says that a task leaves its submitter's architecture only because those nodes do not fit.
+    private static func detour(of spec: TaskSpec, _ offered: [Architecture]) -> String? {
+        let own = spec.localArchitecture ?? .amd64
+        guard offered.count > 1, let chosen = spec.requiredArchitecture, chosen != "\(own)",
+            spec.askedArchitecture == nil, spec.programArchitecture == nil,
+            spec.software?.architecture == nil, spec.rootfs.imageName == nil,
+            spec.dependencies.allSatisfy({ $0.upload == nil })
+        else { return nil }
+        return "the task runs on \(chosen), since the \(own) nodes cannot run it"
     }
 
     /// Responds with the accepted task, `notices`, and then the receipt's warnings.
