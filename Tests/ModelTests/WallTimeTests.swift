@@ -38,7 +38,7 @@ import Testing
     @Test func `any two times have a difference`() {
         let (first, last) = (WallTime(milliseconds: .min), WallTime(milliseconds: .max))
         #expect(last - first > .milliseconds(Int64.max))
-        #expect(first - last == .zero - (last - first))
+        #expect(first - last == Duration.zero - (last - first))
         #expect(WallTime(milliseconds: 5) - WallTime(milliseconds: 7) == .milliseconds(-2))
     }
 }
