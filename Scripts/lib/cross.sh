@@ -36,11 +36,11 @@ emulating() (
     "$@"
 )
 
-# cross_build SYSTEM optimised|unoptimised NAME...: builds for the arm64 Debian in SYSTEM, and prints the programs' folder.
+# cross_build SYSTEM NAME...: builds for the arm64 Debian in SYSTEM without optimising, and prints the programs' folder.
 cross_build() {
     # shellcheck disable=SC2016
     unshare --mount bash -euo pipefail -c 'source "$0"; build_with_cross_tools "$@"' "${BASH_SOURCE[0]}" "$@" >&2 || return
-    echo "$cross/$2/release"
+    echo "$cross/unoptimised/release"
 }
 
 # Only /usr is exchanged, so that git keeps this machine's settings.
@@ -58,9 +58,9 @@ build_with_cross_tools() {
     install -C "$root/Scripts/lib/cross-swiftc" "$bin/swiftc"
     # shellcheck disable=SC2317 # `build` calls it.
     toolchain() { echo "$cross/toolchain/bin"; }
-    release=$cross/optimised/release quick=$cross/unoptimised/release
+    quick=$cross/unoptimised/release
     build_flags=(--triple aarch64-unknown-linux-gnu --sdk "$1" -Xswiftc -sdk -Xswiftc "$1")
-    build "$cross/$2/release" "${@:3}"
+    build "$quick" "${@:2}"
 }
 
 # run_arm64 SYSTEM PROGRAM ARGUMENT...: runs one program under qemu-user, with SYSTEM's libraries.

@@ -142,7 +142,7 @@ import Testing
         var wrong = payload.indices.dropFirst().map { Array(payload.prefix($0)) } + [payload + [0]]
         for place in payload.indices {
             for count in [[0xFF, 0xFF, 0xFF, 0xFF, 0x0F], [UInt8](repeating: 0xFF, count: 10)] {
-                wrong.append(payload[..<place] + count + payload[(place + 1)...])
+                wrong.append(Array(payload[..<place]) + count + Array(payload[(place + 1)...]))
             }
         }
         for bytes in wrong + [[0], [0xFF]] where (try? GossipMessage(decoding: bytes)) == nil {

@@ -50,9 +50,11 @@ package struct GPUPartStudy {
             world.run(until: world.now + 10_000_000_000)
         }
         func times(_ numbers: [Int]) -> Times {
-            let all = numbers.map { world.clients.jobs[$0] }.map {
-                Double(($0.started ?? end) - ($0.submitted ?? 0)) / 1e9
-                    + (Double($0.spec.command[1]) ?? 0)
+            let all = numbers.map { number -> Double in
+                let job = world.clients.jobs[number]
+                let waited = (job.started ?? end) - (job.submitted ?? 0)
+                let seconds: Double = Double(job.spec.command[1]) ?? 0
+                return Double(waited) / 1e9 + seconds
             }
             return Times(mean: all.reduce(0, +) / Double(all.count), longest: all.max() ?? 0)
         }
