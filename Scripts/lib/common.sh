@@ -116,7 +116,7 @@ usage() {
 
 require_swift() {
     command -v swift >/dev/null && return
-    fail "Swift is missing. Install Swift 6.2 or later for this system from https://www.swift.org/install/linux/ and put 'swift' on the PATH; then run this script again."
+    fail "Swift is missing. Install Swift 6.3 or later for this system from https://www.swift.org/install/linux/ and put 'swift' on the PATH; then run this script again."
 }
 
 # Those of the packages named that are missing.

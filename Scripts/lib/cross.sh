@@ -55,6 +55,8 @@ build_with_cross_tools() {
     ln -sfT "$swift/lib" "$cross/toolchain/lib"
     ln -sfT "$swift/bin/clang" "$bin/clang"
     ln -sfT "$swift/lib/clang" "$cross_tools/arm64$swift/lib/clang"
+    # Debian has this module without its library. The tests use nothing of it.
+    echo '!<arch>' >"$cross_tools/arm64$swift/lib/swift/linux/lib_Testing_Foundation.a"
     install -C "$root/Scripts/lib/cross-swiftc" "$bin/swiftc"
     # shellcheck disable=SC2317 # `build` calls it.
     toolchain() { echo "$cross/toolchain/bin"; }

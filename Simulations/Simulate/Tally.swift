@@ -99,14 +99,17 @@ struct Tally: Encodable {
 
     /// A summary of a few lines.
     var text: String {
-        "\(seeds) seeds, \(events) events, \(failures.count) violations; "
+        let totals =
+            "\(seeds) seeds, \(events) events, \(failures.count) violations; "
             + "\(Summary.tenths(virtualSeconds)) virtual seconds in "
             + "\(Summary.tenths(wallSeconds)) s, \(Int(speed)) times real time, "
-            + "\(Int(speedPerCore)) per core\nfiles: "
-            + FileActivity.allCases.map { "\(files[$0.rawValue] ?? 0) \($0.rawValue)" }
-            .joined(separator: ", ") + "\narrays: "
-            + ArrayActivity.allCases.map { "\(arrays[$0.rawValue] ?? 0) \($0.rawValue)" }
-            .joined(separator: ", ") + sharingText + timeText + pauseText + updateText
+            + "\(Int(speedPerCore)) per core"
+        let fileText = FileActivity.allCases.map { "\(files[$0.rawValue] ?? 0) \($0.rawValue)" }
+            .joined(separator: ", ")
+        let arrayText = ArrayActivity.allCases.map { "\(arrays[$0.rawValue] ?? 0) \($0.rawValue)" }
+            .joined(separator: ", ")
+        return "\(totals)\nfiles: \(fileText)\narrays: \(arrayText)"
+            + [sharingText, timeText, pauseText, updateText].joined()
     }
 
     private var updateText: String {

@@ -179,7 +179,8 @@ import Testing
         cluster.loses = { _, _, packet in packet.hasPrefix("table") }
         cluster.run(for: .seconds(14))
         cluster.loses = nil
-        cluster.run(for: end - cluster.now - .seconds(1))
+        let rest: Duration = end - cluster.now
+        cluster.run(for: rest - .seconds(1))
         let status = try cluster.status(task, at: 1)
         #expect(status.attempts.count > 5, "five backoffs in a row would add up to the wait")
         #expect(!status.state.isTerminal)

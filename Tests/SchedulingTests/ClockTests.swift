@@ -47,7 +47,8 @@ import Testing
         let peers = vote.peers.indices.map { Self.node($0 + 1) }
         let dead = (0..<vote.deadVoters).map { Self.node($0 + 100) }
         let panel = ClockPanel(
-            of: Self.node(0), reachable: peers, voters: [Self.node(0)] + peers.prefix(2) + dead,
+            of: Self.node(0), reachable: peers,
+            voters: [Self.node(0)] + Array(peers.prefix(2)) + dead,
             hasOtherMembers: !(peers + dead).isEmpty)
         var readings = ClockReadings()
         readings.use(panel, at: .zero)

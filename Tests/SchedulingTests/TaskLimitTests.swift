@@ -24,7 +24,7 @@ import Testing
     @Test func `a task gets the default or else the cap, and is refused above the cap`() throws {
         let cluster = try FileCluster(1)
         cluster.submit(1, Self.task())
-        cluster.limit([.timeout: .atMost(3 * 3_600)], of: nil)
+        cluster.limit([.timeout: .atMost(10_800)], of: nil)
         cluster.submit(2, Self.task())
         cluster.limit([.defaultTimeout: .atMost(3_600)], of: nil)
         cluster.submit(3, Self.task())
@@ -47,7 +47,7 @@ import Testing
 
     @Test func `only an admin's update gives more time than the cap`() throws {
         let (cluster, task) = (try FileCluster(1), FileCluster.task(1))
-        cluster.limit([.timeout: .atMost(2 * 3_600)])
+        cluster.limit([.timeout: .atMost(7_200)])
         _ = try cluster.launch(Self.task(hours: 1), as: task)
         for limit in [Duration.seconds(3 * 3_600), .zero] {
             #expect(throws: Refusal.self) { try cluster.update(task) { $0.timeLimit = limit } }

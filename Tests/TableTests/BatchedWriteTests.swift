@@ -76,7 +76,7 @@ import Testing
         var bench = TableBench(seed: 1, count: 2, retention: HistoryLimits.defaultRetention)
         bench.end(1, leaving: hasResult ? FileCluster.tree(1) : nil, retention: .seconds(3_600))
         bench.settle(rounds: 15)
-        pass(.seconds(3_599) - (bench.now - .zero), &bench)
+        pass(.seconds(3_599) - (bench.now - Instant.zero), &bench)
         for _ in 0..<1_000 where bench.replicas[0].table.record(task) != nil {
             for index in 0..<2 { bench.persistAll(index) }
             pass(.milliseconds(500), &bench)
