@@ -34,7 +34,10 @@ final class CheckpointWatch: @unchecked Sendable {
     /// The minimum delay between scans, as a multiple of one scan's duration, to limit CPU use.
     private static let pausePerLookTime = 10
     /// The longest that a signal to the program is held back while its open files are scanned.
-    private static let signalDelayMax = DispatchTimeInterval.milliseconds(250)
+    ///
+    /// A scan takes milliseconds on an idle node. One that comes after the signal misses a
+    /// half-written file, so the bound must also hold on an overloaded node.
+    private static let signalDelayMax = DispatchTimeInterval.seconds(3)
 
     private let folder: CheckpointFolder
     private let paths: ContainerPaths
