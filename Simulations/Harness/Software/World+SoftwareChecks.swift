@@ -97,12 +97,13 @@ extension World {
     }
 
     /// Whether `machine` sees `member` as a competitor for tasks with software: another live,
-    /// eligible node with the right CPU architecture.
+    /// eligible node of its own architecture, since each such task is bound to one.
     private func isRival(_ member: NodeStatus, of machine: Machine) -> Bool {
         member.id != machine.key.id && member.state == .alive && member.isEligible
             && machines.contains {
                 $0.key.id == member.id
-                    && software.architecture(of: $0.index) == SoftwareWorkload.architecture
+                    && software.architecture(of: $0.index)
+                        == software.architecture(of: machine.index)
             }
     }
 }
