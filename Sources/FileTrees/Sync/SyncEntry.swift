@@ -56,8 +56,6 @@ struct KnownVersions: Equatable, Sendable {
         checksums = checksums.filter { $0 != checksum }.suffix(Self.countMax - 1) + [checksum]
     }
 
-    mutating func forgetChecksums() { checksums = [] }
-
     func contains(_ version: FileVersion, checksum: @autoclosure () -> UInt64?) -> Bool {
         versions.contains(version)
             || !checksums.isEmpty && checksum().map(checksums.contains) == true

@@ -46,11 +46,18 @@ package struct SyncedTree {
     }
 
     /// Whether the task's version is one that the user has sent, or has had before an edit.
-    func isEcho(_ version: FileVersion, at path: TreePath, checksum: @autoclosure () -> UInt64?)
-        -> Bool
-    {
-        record.entries[path].map { $0.hasEdit && $0.known.contains(version, checksum: checksum()) }
-            ?? false
+    ///
+    /// In a tree with `isPartial`, a power cut may have taken a file back to an earlier version.
+    func isEcho(
+        _ version: FileVersion, at path: TreePath, isPartial: Bool,
+        checksum: @autoclosure () -> UInt64?
+    ) -> Bool {
+        guard let entry = record.entries[path], entry.hasEdit else { return false }
+        // Once the task has confirmed an edit, any later version is its own work, whatever the content.
+        if entry.state == .sent, isOfAttempt, entry.nanoseconds < nanoseconds, !isPartial {
+            return entry.task == version
+        }
+        return entry.known.contains(version, checksum: checksum())
     }
 
     /// Whether this version has come before.
@@ -80,7 +87,6 @@ package struct SyncedTree {
         if let placed, placed == local {
             // Earlier versions stay known, since a new attempt may begin with one.
             entry.state = .fetched
-            entry.known.forgetChecksums()
         } else {
             // A run folder with another name, or a link on the way, is no conflict.
             entry.state = placed == nil ? .disputed : .apart

@@ -11,7 +11,7 @@ import Testing
 
 /// One random day with a task of `--sync`: edits on both sides, lost connections and new attempts.
 ///
-/// The task is a real folder with the real receiver. Each write makes a text that no other has.
+/// The task is a real folder with the real receiver. A write makes a new text, or repeats one of the user's.
 final class SyncDay {
     private final class Transcript: Sendable { let lines = Mutex<[String]>([]) }
     private struct Cut: Error {}
@@ -37,6 +37,8 @@ final class SyncDay {
     private var delivered: Set<[String]> = []
     /// The task's files that an `exec` has left here too, at each path.
     private var returned: [String: [ModelFile]] = [:]
+    /// The texts that the task itself has written at each path.
+    private var written: Set<[String]> = []
     private var writeCount = 0
 
     init(seed: UInt64, mutation: MergeRule?, _ cluster: ModelCluster, _ connection: Connection)
@@ -183,7 +185,17 @@ final class SyncDay {
                 sent[name] == file.text || delivered.contains([name, file.text]),
                 "the task has not got the edit of \(name)")
         }
+        // The command may write again what the user has once sent, as a build or `git restore` does.
+        let target = Self.names[Int(random.next() % 4)]
+        let repeated = happens(3) && !isNamed(target) ? typed[target]?.suffix(2).first : nil
+        if let repeated {
+            FileClock.waitUntilPassed(FileClock.preciseNow + 1_000_000)
+            try write(repeated, target, in: work)
+        }
         try await watching { try await edits.fetch() }
+        try require(
+            repeated == nil || files(in: work)[target]?.text == repeated,
+            "the command's \(target) was taken back")
         for name in Self.names {
             let isAlike = files(in: home)[name]?.text == files(in: work)[name]?.text
             try require(isAlike || isNamed(name), "the sides differ at \(name) without a word")
@@ -251,6 +263,11 @@ final class SyncDay {
                 now[name].map { !$0.text.contains("user") } ?? true
                     || !isLatestSent(file.text, name), "an older edit has replaced \(name)")
         }
+        for name in Self.names {
+            guard let copy = Files.text("\(home)/\(name).task") else { continue }
+            try require(
+                written.contains([name, copy]), "an edit of \(name) has come back as a conflict")
+        }
         for (name, file) in there where files(in: work)[name]?.text != file.text {
             try require(seen.contains(file.text), "the task's \(name) is lost")
         }
@@ -273,6 +290,7 @@ final class SyncDay {
 
     private func write(_ text: String, _ name: String, in top: String) throws {
         tell("\(top == home ? "the user" : "the task") writes \(name): \(text)")
+        if top == work { written.insert([name, text]) }
         try put(text, at: "\(top)/\(name)")
     }
 

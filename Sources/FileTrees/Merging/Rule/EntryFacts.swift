@@ -8,7 +8,8 @@ final class EntryFacts: MergeFacts {
 
     private(set) lazy var isEcho =
         finder.provenance.synced?.isEcho(
-            incoming.version, at: path, checksum: self.incoming.wholeChecksum) ?? false
+            incoming.version, at: path, isPartial: finder.provenance.isPartial,
+            checksum: self.incoming.wholeChecksum) ?? false
     private(set) lazy var isSetInUse = set.map(finder.isInUse) ?? false
     private(set) lazy var staleCompanions =
         set.map { finder.staleCompanions(in: $0, of: path) } ?? []
