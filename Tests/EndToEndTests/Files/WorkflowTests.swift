@@ -14,6 +14,7 @@ struct WorkflowTests {
     private static let traps = [
         "outlasts_its_poller", "shares_a_folder_with_others", "fails_without_its_files",
         "refuses_tools_that_cannot_work", "lets_a_new_job_follow_an_unpolled_one",
+        "waits_for_a_node_that_restarts",
     ]
 
     @Test func `a job needs no shared folder`() async throws {

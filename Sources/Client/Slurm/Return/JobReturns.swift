@@ -40,6 +40,18 @@ struct JobReturns: Sendable {
         read(store)
     }
 
+    /// Connects to the node; while jobs are recorded, it waits for one that restarts.
+    ///
+    /// Snakemake forgets its jobs after a few failed polls, and then waits forever.
+    static func connection() async throws -> Connection {
+        let connection = try Connection(nil)
+        guard JobRecords()?.ids.isEmpty == false else { return connection }
+        _ = try await Outage.outlast(
+            onDelay: { Output.notice("waiting for the node at \(connection.name)") },
+            { try await connection.access() })
+        return connection
+    }
+
     /// Fetches the files of the recorded jobs that have ended, whichever jobs a command is about.
     static func fetching(_ connection: Connection) async throws -> JobReturns {
         guard let store = JobRecords() else { return JobReturns() }

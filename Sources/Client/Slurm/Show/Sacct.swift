@@ -102,7 +102,7 @@ struct Sacct: SlurmProgram {
             return Self.fields.forEach { Output.line($0.name) }
         }
         arguments.warn(as: .sacct)
-        let connection = try Connection(nil)
+        let connection = try await JobReturns.connection()
         var filter = try await JobFilter(arguments, connection)
         filter.ids = try JobID.list(arguments.list("jobs"))
         filter.states = try JobState.set(arguments.list("state")) ?? filter.states
@@ -114,6 +114,11 @@ struct Sacct: SlurmProgram {
             if access.role != .admin, let name = access.name { filter.users = [name] }
         }
         let list = try await JobList(fetchingFrom: connection)
+        // Numbered steps are not recorded, and Snakemake asks for each until one is missing.
+        let steps = arguments.list("jobs").map { $0.fields(separatedBy: ".").dropFirst().first }
+        guard steps.isEmpty || steps.contains(where: { $0.flatMap { Int($0) } == nil }) else {
+            return write([])
+        }
         let jobs = try await list.jobs(of: list.tasks(filter), filter).filter { job in
             until.map { job.submitted ?? $0 <= $0 } ?? true
         }

@@ -63,7 +63,7 @@ struct Scontrol: SlurmProgram {
     }
 
     private func showJobs(_ id: String?) async throws {
-        let connection = try Connection(nil)
+        let connection = try await JobReturns.connection()
         var filter = try await JobFilter(arguments, connection)
         filter.ids = try JobID.list(id.map { [$0] } ?? [])
         filter.since = .now + .seconds(-Squeue.endedSeconds)

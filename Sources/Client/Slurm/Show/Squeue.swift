@@ -83,7 +83,7 @@ struct Squeue: SlurmProgram {
 
     func run() async throws {
         arguments.warn(as: .squeue)
-        let connection = try Connection(nil)
+        let connection = try await JobReturns.connection()
         var filter = try await JobFilter(arguments, connection)
         filter.ids = ids
         filter.states =

@@ -14,6 +14,8 @@ struct SharedFolderNeed {
         var polls = true
         /// Whether it is refused in a project without `slurm = true` too.
         var isRefusedWithoutKey = false
+        /// How to use the tool without a shared folder, if it does not poll as it is.
+        var otherWay: String?
     }
 
     private let tool: Tool
@@ -26,6 +28,14 @@ struct SharedFolderNeed {
             name: "batchtools", signs: ["batchtools::doJobCollection("], isRefusedWithoutKey: true),
         Tool(name: "Nextflow", signs: ["nxf_main()", "/.exitcode"], polls: false),
         Tool(name: "signac-flow", signs: ["set -e\nset -u\n", " run -o ", " -j "]),
+        // This executor waits for a file, unless it is given a command for the status.
+        Tool(
+            name: "Snakemake", signs: [" -m snakemake ", ".jobfinished"], polls: false,
+            otherWay: "in a project, use: snakemake --executor slurm"),
+        // Each member ends by looking for the first one's outputs.
+        Tool(
+            name: "Snakemake", signs: [" input-output ", "--slurm-jobstep-array-execs"],
+            polls: false, otherWay: "in a project, omit --slurm-array-jobs"),
         // With a storage plugin, the jobs' files go through that.
         Tool(name: "Snakemake", signs: [" -m snakemake ", " --target-jobs ", " input-output "]),
     ]
@@ -51,9 +61,10 @@ struct SharedFolderNeed {
             !isOnNode
             ? "folders are shared only when you submit on a node, so run \(tool.name) there, in \(places)"
             : shared.isEmpty ? sharing : "run \(tool.name) in \(places); or, \(sharing)"
+        let otherWay = tool.polls ? Self.projectRemedy(in: folder) : tool.otherWay
         throw ClientFailure(
             "\(folder.copyCause), so \(tool.name) would never see the job's result; "
-                + (tool.polls ? "\(Self.projectRemedy(in: folder)); or, " : "") + remedy)
+                + (otherWay.map { "\($0); or, " } ?? "") + remedy)
     }
 
     private static func projectRemedy(in folder: JobFolder) -> String {

@@ -100,7 +100,7 @@ package struct RunRequest {
         }
         plan.notices.forEach(Output.notice)
         if let project = files.project, let given = spec.dependencies {
-            var steps = Steps(in: project, beside: plan.uploads, api)
+            var steps = Steps(in: project, beside: plan.uploads, isJob: files.jobWords != nil, api)
             spec.dependencies = try await steps.expand(given)
             steps.notices.forEach(Output.notice)
             try Self.check(spec)

@@ -69,7 +69,8 @@ struct HomeNotices {
             let them = waiting.count == 1 ? "it" : "them"
             lines.append(
                 "did not copy \(names), which no command here has named; to get \(them), run: "
-                    + "\(command); next time, name \(them) with --home-path")
+                    + "\(command); next time, name \(them) with --home-path, or as home-path in \(ProjectFile.name)"
+            )
         }
         if let names = Self.names(refused) {
             lines.append(

@@ -16,6 +16,8 @@ struct ArgumentPaths: Sendable {
     let userHome: UserHome?
     /// Whether the task may get files from tasks that it depends on.
     var hasParents = false
+    /// Whether the task is a Slurm job, which takes the options of `run` only from the project's file.
+    var isJob = false
 
     private static let shownMax = 3
     /// The maximum number of a command's path-like words that are checked.
@@ -165,9 +167,14 @@ struct ArgumentPaths: Sendable {
         {
             let option = "--with \(Shell.quoted(folder))"
             let way = path == real ? "" : "write its real path, and "
+            guard !isJob else {
+                let key = "with = [\(ProjectFileEdit.list([folder]))]"
+                let cure = "put \(key) into \(ProjectFile.name), and run: client init --confirm"
+                return (loss + "to send it, \(way)\(cure)", nil, nil)
+            }
             return (loss + "to send it, \(way)add: \(option)", option, real)
         }
-        guard LocalPath(real).type == S_IFREG else {
+        guard LocalPath(real).type == S_IFREG, !isJob else {
             return (loss + "use a path inside it", nil, nil)
         }
         let option = "--upload \(Shell.quoted(real))"

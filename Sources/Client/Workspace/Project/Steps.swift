@@ -10,6 +10,8 @@ import Model
 package struct Steps {
     private let project: Project
     private let plan: UploadPlan
+    /// Whether the task is a Slurm job, whose parents' files come back with each listing.
+    private let isJob: Bool
     private let api: BlobAPI
     private let origins = UploadCacheFolder()?.origins(for: "") ?? FileOrigins()
     private let home = LocalUser.current.home
@@ -34,8 +36,9 @@ package struct Steps {
     private static let shownMax = 10
 
     /// Prepares to find the files that a task inherits from its parents; sends no request.
-    package init(in project: Project, beside plan: UploadPlan, _ api: BlobAPI) {
-        (self.project, self.plan, self.api) = (project, plan, api)
+    package init(in project: Project, beside plan: UploadPlan, isJob: Bool = false, _ api: BlobAPI)
+    {
+        (self.project, self.plan, self.isJob, self.api) = (project, plan, isJob, api)
     }
 
     /// The `FileOrigins` entry recording that all of a task's results were merged into `folder`.
@@ -105,7 +108,7 @@ package struct Steps {
         }
         for upload in uploads.prefix(Self.ancestorsMax) { await noteHiddenEdits(by: upload) }
         await noteUnnamedFiles(of: all)
-        if let steps = implied.map(\.task).distinct.nonEmpty {
+        if !isJob, let steps = implied.map(\.task).distinct.nonEmpty {
             let commands = steps.filter { !isMerged($0) }.map { "client cp \(ShortID.of($0)):" }
             notices.append(
                 "the task starts from the files of \(steps.map(name).abridged); "

@@ -109,6 +109,7 @@ package struct RunPlan {
             hasPython: choice.python != nil, age: age, cluster)
         offers = offers(beside: choice, shell)
         if files.jobWords != nil {
+            arguments?.isJob = true
             (self.spec.command, uploads.command) = (given.command, given.command)
         }
     }
