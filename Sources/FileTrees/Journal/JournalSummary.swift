@@ -2,7 +2,7 @@ import Glibc
 
 /// What one download has changed, as `client undo --list` shows it.
 package struct JournalSummary {
-    /// The absolute paths of the files and links; those that had an old version come first.
+    /// The absolute paths of the files and links; the largest old version comes first.
     package let paths: [String]
     /// How many old versions are gone.
     package let lostCount: Int
@@ -17,6 +17,7 @@ package struct JournalSummary {
         let all = file.entries.values
         let entries = all.filter { $0.isOfFile && !$0.isTakenBack }.sorted { $0.path < $1.path }
         let replaced = entries.filter { $0.before != nil && $0.changesContent }
+            .sorted { $0.before?.sizeBytes ?? 0 > $1.before?.sizeBytes ?? 0 }
         paths = (replaced + entries.filter { $0.before == nil }).map { "/\($0.path)" }
         isOpen = all.contains { $0.round != nil }
         let places = replaced.filter { $0.before?.kind != .folder }.map { $0.oldFile?.path }

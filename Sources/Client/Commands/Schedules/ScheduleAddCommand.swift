@@ -103,9 +103,10 @@ struct ScheduleAddCommand: SubmittingCommand {
         var run = try sharedRequest(for: .schedule)
         run.settleDefaults(for: .schedule)
         run.files.noDelete = true
-        if run.files.here, run.spec.command.contains(where: { $0.contains(">>") }) {
+        if run.files.here, CommandText(run.spec.command).appends {
             Output.notice(
-                "each run starts from the files as they are now, so >> does not collect the rows of several runs"
+                "each run starts from the files as they are now, so appending to a file does not collect "
+                    + "the rows of several runs; put the date into the file's name"
             )
         }
         var request = AddScheduleRequest(cron: cron, spec: try run.checkedSpec())

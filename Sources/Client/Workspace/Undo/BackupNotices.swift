@@ -11,8 +11,9 @@ struct BackupNotices {
     private let user = LocalUser.current
     private var replaced: [(cause: BackupCause, files: NamedFiles)] = []
     private var evicted: [(cause: RemovalCause, files: NamedFiles)] = []
-    private var (withdrawn, companions, swept) = (NamedFiles(), NamedFiles(), NamedFiles())
-    private var expired = NamedFiles()
+    private var (withdrawn, companions, expired) = (NamedFiles(), NamedFiles(), NamedFiles())
+    /// The paths of the copies that an earlier sweep had left; this one may write them again.
+    private var swept: [String] = []
     private var others: [String] = []
 
     /// Takes in a note; ignores those on other subjects.
@@ -32,7 +33,7 @@ struct BackupNotices {
             let names = others.map(LocalMerge.shown).joined(separator: " and ")
             companions.add("\(names) with the old \(LocalMerge.shown(path))", in: folder)
         case .withdrawn(let path, let folder): withdrawn.add(user.shown(path), in: folder)
-        case .swept(let path): swept.add(LocalMerge.shown(path))
+        case .swept(let path): swept.append(path)
         case .expired(let path): expired.add(user.shown(path))
         case .unrecorded(let cause):
             others.append(
@@ -46,8 +47,7 @@ struct BackupNotices {
         case .grown(let store, let sizeBytes):
             others.append(
                 "old versions for 'client undo' take \(UsageText.bytes(sizeBytes)) in \(user.place(ofStore: store)); "
-                    + "to free that, run: client undo --forget"
-                    + (store.lies(in: "\(user.start)/.magpie") ? "" : " --all"))
+                    + "to free this folder's, run: client undo --forget")
         default: break
         }
     }
@@ -55,13 +55,15 @@ struct BackupNotices {
     /// The lines for the notes since the last call.
     mutating func take() -> [String] {
         defer { (replaced, evicted, others, expired) = ([], [], [], NamedFiles()) }
-        defer { (withdrawn, companions, swept) = (NamedFiles(), NamedFiles(), NamedFiles()) }
+        defer { (withdrawn, companions, swept) = (NamedFiles(), NamedFiles(), []) }
+        let gone = swept.filter { Files.status($0) == nil }
+            .reduce(into: NamedFiles()) { $0.add(LocalMerge.shown($1)) }
         let moves: [String?] = [
             companions.text.map {
                 "moved \($0) to \(companions.place), since they do not fit the task's version"
             },
             withdrawn.text.map { "moved \($0), which the task has removed, to \(withdrawn.place)" },
-            swept.text.map {
+            gone.text.map {
                 "removed \($0), which an earlier sweep had left; 'client undo' can bring that back"
             },
             expired.text.map {

@@ -26,7 +26,14 @@ package struct KeptDownloads {
                     && (takesAll || $1.root == named.root)
             }
         } else {
-            chosen = takesAll ? records.all : records.here
+            // A project that has moved has taken its `.magpie/undo` along.
+            let own = "\(records.user.start)/.magpie"
+            let names = Set(records.here.map(\.file.name))
+            let stored = Set(sizes.filter { $1.keys.contains { $0.lies(in: own) } }.keys)
+            chosen = records.all.filter {
+                takesAll || names.contains($0.name)
+                    || stored.contains($0.name) && !Files.exists($1.root)
+            }
         }
     }
 
@@ -56,6 +63,10 @@ package struct KeptDownloads {
         if !isDryRun { records.folder.forget(due.map(\.file), wait: records.waiting()) }
         let count = due.count == 1 ? "1 download" : "\(due.count) downloads"
         let size = UsageText.bytes(size(of: due))
+        let reached = Set(due.filter { sizes[$0.file.name] != nil }.map(\.header.root))
+        let unreached = due.map(\.header.root).distinct.filter {
+            !reached.contains($0) && !Files.exists($0)
+        }
         let outcome =
             due.isEmpty && spared.isEmpty
             ? "No download\(scope) is kept."
@@ -66,7 +77,7 @@ package struct KeptDownloads {
                 "Kept the download of \($1.label), whose task may still send files; to forget it too, "
                     + "run: client undo --forget \($1.task)"
             }
-            + due.map(\.header.root).distinct.filter { !Files.exists($0) }.prefix(3).map {
+            + unreached.prefix(3).map {
                 "\(Shell.quoted($0)) is gone; if it has moved and has a .magpie/undo, run there: client undo --forget"
             } + remarks(all.map(\.summary))
     }

@@ -1,7 +1,6 @@
 import Console
 import ControlAPI
 import FileTrees
-import Glibc
 import Model
 
 /// Tells the cluster for which architecture a task's files are built, and the user what follows.
@@ -11,23 +10,16 @@ struct ProgramPlacement: Sendable {
     private let installed: ProgramSurvey?
     private let offered: [Architecture]
 
-    private static let scriptCountMax = 16
-    private static let scriptSizeBytesMax = 64 << 10
-
     /// Looks for ELF files among the uploads, which blocks the thread.
     ///
     /// `script` is a job's script. `nil` if every node has this machine's architecture.
     init?(of plan: UploadPlan, script: String?, offered: [Architecture]) throws {
         guard offered.contains(where: { $0 != .current }) else { return nil }
-        let words = plan.command.flatMap(Self.words)
-        let scripts = words.distinct.filter { LocalPath($0).type == S_IFREG }
-            .prefix(Self.scriptCountMax).compactMap {
-                LocalPath($0).content(sizeBytesMax: Self.scriptSizeBytesMax)
-            }
-            .filter { !$0.contains(0) }.map { String(decoding: $0, as: UTF8.self) }
+        let text = CommandText(plan.command)
+        let scriptWords = (text.scripts + [script ?? ""]).flatMap(CommandText.words)
         let names = [
-            Self.names(words.prefix(1)), Self.names(words[...]),
-            Set((scripts + [script ?? ""]).flatMap(Self.words).compactMap { LocalPath($0).name }),
+            Self.names(text.words.prefix(1)), Self.names(text.words[...]),
+            Set(scriptWords.compactMap { LocalPath($0).name }),
         ]
         self.offered = offered
         inputs = try ProgramSurvey(of: plan.sources, names: names)
@@ -79,10 +71,6 @@ struct ProgramPlacement: Sendable {
 
     private static func fact(about program: ProgramSurvey.Program) -> String {
         "\(Shell.quoted("\(program.path)")) is built for \(program.architecture)"
-    }
-
-    private static func words(of text: String) -> [String] {
-        text.split { $0.isWhitespace || ";&|()<>=,`'\"".contains($0) }.map(String.init)
     }
 
     /// The file names in `paths`, and those that they link to.
