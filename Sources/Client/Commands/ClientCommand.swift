@@ -81,6 +81,9 @@ struct ClientCommand: AsyncParsableCommand {
         {
             Glibc.exit(EditReceiver(into: TaskFiles.directory).run())
         }
+        if CommandLine.arguments.dropLast() == [TaskClient.program, CommandInterrupt.argument] {
+            Glibc.exit(CommandInterrupt.signal(marked: CommandLine.arguments[2]))
+        }
         if CommandLine.arguments.dropFirst() == [JobFetch.argument] {
             await JobFetch.run()
             Glibc.exit(0)

@@ -86,6 +86,13 @@ package final class FileOrigins {
         return isFound
     }
 
+    /// Whether a file in this folder of the task was sent.
+    package func hasSentFile(below folder: TreePath) -> Bool {
+        var isFound = false
+        forEachSent { isFound = isFound || $0.status.kind == .file && folder.contains($0.path) }
+        return isFound
+    }
+
     /// Whether there is a record of what was sent.
     package var knowsUpload: Bool {
         upload.flatMap { Descriptor.workingDirectory.status(of: FileName($0.path)) } != nil

@@ -119,6 +119,12 @@ package final class SyncRecord {
         return found.sorted()
     }
 
+    /// Whether the task still has a file that was fetched from a folder; `nil` if none was fetched.
+    package func hasFetchedFile(below top: TreePath) -> Bool? {
+        let own = entries.filter { top.contains($0.key) && $0.value.local?.kind != .folder }
+        return own.isEmpty ? nil : own.values.contains { $0.task != nil }
+    }
+
     private func write(to path: String, attempt: Int) throws {
         var writer = ByteWriter()
         writer.raw(Self.format)

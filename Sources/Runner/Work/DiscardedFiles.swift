@@ -21,6 +21,10 @@ struct DiscardedFiles {
     private static let installedNames: Set = [
         "bin", "include", "METADATA", "PKG-INFO", "package.rds", "package.json",
     ]
+    /// What IPython and Jupyter write for themselves in every run.
+    private static let notebookRecords = [
+        "/history.sqlite", "/nbsignatures.db", "/notebook_secret",
+    ]
     private static let databaseEndings = [".db", ".duckdb", ".sqlite", ".sqlite3"]
     /// Parts of the paths of caches, logs, temporary files and default settings, whose loss changes no result.
     private static let trivia = [
@@ -77,8 +81,7 @@ struct DiscardedFiles {
         guard name != ".local" || !Self.isInstall(files) else {
             return add(files, at: "~/\(name)", as: .installs)
         }
-        // IPython writes its history in every run.
-        for file in files where !file.hasSuffix("/history.sqlite") {
+        for file in files where !Self.notebookRecords.contains(where: file.hasSuffix) {
             let isDatabase = Self.databaseEndings.contains(where: file.hasSuffix)
             guard
                 isDatabase || !Self.trivia.contains(where: { strstr(file.lowercased(), $0) != nil })

@@ -11,7 +11,8 @@ struct SyncTests {
     private static let editing = [
         "runs_the_new_code", "spares_the_tasks_version", "sends_only_the_users_files",
         "starts_as_in_the_shell", "follows_renamed_folders", "applies_deletions",
-        "sends_while_it_is_connected", "sends_again_to_a_retry",
+        "sends_while_it_is_connected", "sends_again_to_a_retry", "keeps_what_the_task_repeats",
+        "passes_input_and_ctrl_c", "names_what_changes_beside_the_project",
     ]
     private static let resuming = [
         "takes_options_from_the_project", "resumes_with_its_outputs",

@@ -1,6 +1,7 @@
 import Console
 package import ControlAPI
 import Model
+import Synchronization
 
 extension Connection {
     /// Finds a task by ID, partial ID, name or job number.
@@ -167,8 +168,13 @@ extension Connection {
         /// Why another task may be newer, if a clock may have been wrong.
         var doubt: Namesake.Doubt?
 
+        /// The tasks that were announced; one command may look a name up several times.
+        private static let announced = Mutex<Set<String>>([])
+
         func announce() {
-            guard unrelatedCount > 0 else { return }
+            guard unrelatedCount > 0, Self.announced.withLock({ $0.insert(id).inserted }) else {
+                return
+            }
             Output.notice(
                 "\(count) tasks are named \(name); using the newest, \(id)"
                     + (doubt.map { "; \($0)" } ?? ""))

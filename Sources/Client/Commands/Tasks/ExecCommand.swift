@@ -3,6 +3,7 @@ import ArgumentParser
 import Console
 import ControlAPI
 import Glibc
+import Model
 import Submission
 import Workspace
 
@@ -20,7 +21,8 @@ struct ExecCommand: AsyncParsableCommand {
 
             For a task of 'client run --sync', your edits are sent first, and while the command \
             runs. It starts in your current folder, with your exported variables. What the task has \
-            changed comes back when the command ends.
+            changed comes back when the command ends. Ctrl-C interrupts the command, and a second \
+            one kills it.
 
             Example:
               client exec -it 3f9a sh
@@ -75,15 +77,27 @@ struct ExecCommand: AsyncParsableCommand {
             }
             return 0
         }
-        guard let edits = EditSync(of: id, node) else {
+        let fullID = TaskID(id) != nil ? id : (try? await node.task(id).id) ?? id
+        guard let edits = EditSync(of: fullID, node) else {
             if isatty(2) != 0, let view = try? await node.task(id), view.state == .running {
                 Output.notice(EditNotices.line(onUnsynced: view))
             }
+            if !stdin { Output.notice(UnreadInput()?.line()) }
             throw ClientExit(try await exec())
         }
+        // As for `run` in a project, `<FILE` needs no option.
+        if !tty, UnreadInput.isFile { request.stdin = true }
+        if request.stdin != true { Output.notice(UnreadInput()?.line()) }
         SyncedCommand(in: try await started(id, node))?.complete(&request).forEach(Output.notice)
         try await edits.send()
+        let interrupt = tty && stdin ? nil : CommandInterrupt(for: &request, in: id, node)
         let code = try await edits.follow(during: exec)
+        interrupt?.end()
+        if code == 128 + SIGKILL {
+            Output.notice(
+                "the command was killed, perhaps since the task has stopped, moved or run out of memory; "
+                    + "see: \(common.command("status", ShortID.of(id)))")
+        }
         do {
             try await edits.fetch()
         } catch {

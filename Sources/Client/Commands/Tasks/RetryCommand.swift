@@ -85,8 +85,9 @@ struct RetryCommand: AsyncParsableCommand {
         )
     }
 
-    /// Warns of local edits since the submission, since a retry runs the old files.
+    /// Warns of local edits since the submission, since a retry without `--sync` runs the old files.
     private func nameEdits(since task: TaskView, retry id: String, _ changes: RetryChanges?) {
+        guard task.spec?.sync != true else { return }
         var edits = task.jobPaths.script.flatMap { task.predates($0) ? Shell.quoted($0) : nil }
         if task.spec?.files?.inputs != nil,
             let folder = task.spec?.resultFolder ?? task.jobPaths.folder

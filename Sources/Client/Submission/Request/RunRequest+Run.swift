@@ -79,41 +79,24 @@ extension RunRequest {
     private var readingInputFile: RunRequest? {
         guard files.project != nil, !hasInput, !isDetached, !isArray, spec.terminal == nil,
             spec.restart == nil,
-            spec.checkpoint == nil, spec.nodes == nil, Self.isFileOnInput
+            spec.checkpoint == nil, spec.nodes == nil, UnreadInput.isFile
         else { return nil }
         var request = self
         request.spec.stdin = true
         return (try? request.checkedSpec()).map { _ in request }
     }
 
-    private static var isFileOnInput: Bool {
-        Descriptor.input.rawStatus.map { $0.isFile && $0.st_size > 0 } == true
-            && lseek(STDIN_FILENO, 0, SEEK_CUR) == 0
-    }
-
     /// Warns that data on standard input does not reach the task; returns whether it warned.
-    ///
-    /// In a terminal session it also warns about a pipe with no data yet, since the user set up
-    /// that pipe deliberately.
     private func showUnreadInput() -> Bool {
-        var waiting = pollfd(fd: STDIN_FILENO, events: Int16(POLLIN), revents: 0)
-        guard !hasInput, let input = Descriptor.input.rawStatus,
-            Self.isFileOnInput
-                || input.st_mode & S_IFMT == S_IFIFO
-                    && (poll(&waiting, 1, 0) > 0
-                        ? waiting.revents & Int16(POLLIN) != 0 : isatty(2) != 0),
-            !input.isSameFile(as: entries.flatMap { Files.target($0.path) })
+        guard !hasInput, let input = UnreadInput(),
+            !input.status.isSameFile(as: entries.flatMap { Files.target($0.path) })
         else { return false }
         let cure =
             isDetached || isArray
             ? "-i is only for one attached task, so "
                 + (files.here ? "" : "send it with --upload, and ")
                 + "read it in the task, as in sh -c 'COMMAND <FILE'" : "to send it, add -i"
-        Output.notice(
-            input.isFile
-                ? "the file on standard input does not reach the task; \(cure)"
-                : "the data in the pipe does not reach the task; \(cure); in a loop, add </dev/null"
-        )
+        Output.notice(input.line(cure: cure))
         return true
     }
 }

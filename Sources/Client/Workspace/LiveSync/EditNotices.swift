@@ -10,6 +10,9 @@ package struct EditNotices {
     private var toldUnsent: Set<TreePath> = []
     private var toldConflicts: Set<TreePath> = []
 
+    /// How many files and folders at the top of a task's home are named.
+    private static let homeNameCountMax = 16
+
     /// The line for a task that does not get the files that were edited since its submission.
     package static func line(onUnsynced task: TaskView) -> String? {
         guard let top = task.spec?.resultFolder, task.spec?.localPaths != nil, task.member == nil
@@ -52,7 +55,7 @@ package struct EditNotices {
 
     mutating func note(conflicts: [TreePath], in top: String) {
         var files = NamedFiles()
-        for path in conflicts where !toldConflicts.contains(path) {
+        for path in conflicts where !toldConflicts.contains(path) && !toldUnsent.contains(path) {
             files.add(LocalUser.current.shown("\(top)/\(path)"))
         }
         toldConflicts = Set(conflicts)
@@ -64,44 +67,52 @@ package struct EditNotices {
 
     /// Notes the local changes in the folders that a task gets only at its submission.
     mutating func noteUnsynced(of task: TaskView, _ record: SyncRecord) {
-        let sent = Lineage(of: task).submittedNanoseconds ?? .max
-        noteEnvironments(of: task, in: record.folder.top, since: sent)
-        var files = NamedFiles()
-        let folders = (task.spec?.checkpointFolders ?? []).compactMap { try? TreePath($0) }
-        for path in folders.filter({ !$0.isRoot }).flatMap({
-            record.changes(below: $0, since: sent)
-        })
-        where toldUnsent.insert(path).inserted {
-            files.add(LocalUser.current.shown("\(record.folder.top)/\(path)"))
-        }
-        guard let names = files.text else { return }
-        lines.append(
-            "did not send \(names): the task keeps its own checkpoint folder; to use yours, start a new task"
-        )
-    }
-
-    private mutating func noteEnvironments(of task: TaskView, in top: String, since sent: Int64) {
-        for place in task.spec?.software?.folders.map(\.path) ?? [] {
-            let folder =
-                place.lies(in: TaskFiles.directory)
-                ? "\(top)/\(LocalPath(place).below(TaskFiles.directory))" : place
-            let packages = Files.names(in: "\(folder)/lib").filter { $0.hasPrefix("python") }
-                .map { "\(folder)/lib/\($0)/site-packages" }
-            // An installer adds or renames a package's record; running a program only adds bytecode.
-            let records = (packages + ["\(folder)/conda-meta"]).flatMap { above in
-                Files.status(above)?.modifiedNanoseconds ?? 0 <= sent
-                    ? [] : LocalPath(above).entries
-            }
-            guard
-                records.contains(where: {
-                    [".dist-info", ".json"].contains(where: $0.hasSuffix)
-                        && Files.status($0)?.modifiedNanoseconds ?? 0 > sent
-                }), told.insert(folder).inserted
-            else { continue }
+        let (changes, user) = (UnsyncedChanges(of: task, record), LocalUser.current)
+        for folder in changes.environments where told.insert(folder).inserted {
             lines.append(
-                "\(LocalUser.current.brief(folder)) has changed since the task began, which keeps the packages that it had; "
+                "\(user.brief(folder)) has changed since the task began, which keeps the packages that it had; "
                     + "to use the new ones, start a new task")
         }
+        var (outside, files) = (NamedFiles(), NamedFiles())
+        for path in changes.outsideFiles where told.insert(path).inserted {
+            outside.add(user.brief(path))
+        }
+        if let names = outside.text {
+            lines.append(
+                "did not send \(names): --sync covers only the project; to use yours, start a new task"
+            )
+        }
+        for path in changes.checkpointFiles where toldUnsent.insert(path).inserted {
+            files.add(user.shown("\(record.folder.top)/\(path)"))
+        }
+        if let names = files.text {
+            lines.append(
+                "did not send \(names): the task keeps its own checkpoint folder; to use yours, start a new task"
+            )
+        }
+        for folder in changes.clearedCheckpoints where toldUnsent.insert(folder).inserted {
+            let remove = ["client", "exec", ShortID.of(task.id), "rm", "-rf"]
+            let shown = user.shown("\(record.folder.top)/\(folder)")
+            lines.append(
+                "the task keeps its own checkpoint folder \(shown); to delete it there too, run: "
+                    + Shell.line(remove + ["\(TaskFiles.directory)/\(folder)"]))
+        }
+    }
+
+    /// Notes what the task has written in its home; each file or folder at the top of that counts once.
+    mutating func note(homeFilesIn listing: FileListing, of task: String) {
+        let tops = listing.items.filter {
+            $1.entry.kind == .file && TreePath.taskHome.contains($0)
+        }
+        .compactMap { Files.components("\($0.key)").dropFirst().first }
+        let keys = Set(tops).filter { !$0.hasPrefix(".") }.sorted().prefix(Self.homeNameCountMax)
+            .map { "\(task) ~/\($0)" }
+        guard
+            let names = Memo.advice.add(keys).map({ String($0.dropFirst(task.count + 1)) }).nonEmpty
+        else { return }
+        lines.append(
+            "--sync does not bring \(names.abridged), and the task loses that if it moves; to get it, run: "
+                + HomeNotices.command(for: task))
     }
 
     mutating func noteRestart(of task: TaskView) {

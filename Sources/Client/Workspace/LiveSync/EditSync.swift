@@ -172,5 +172,10 @@ package final class EditSync: @unchecked Sendable {
         } onCancel: {
             download.reader.interruption.note(SIGINT)
         }
+        guard checkpoint == nil else { return }
+        let listing = try await download.reader.read(part) {
+            try FileListing($0.tree.digest, from: $1)
+        }
+        if let listing { notices.note(homeFilesIn: listing, of: id) }
     }
 }

@@ -79,10 +79,15 @@ package struct SoftwareChoice {
         if spec.sync == true, !hasOwnRoot, !files.withoutEnv, usedEnvironments.isEmpty,
             !files.with.contains(where: {
                 PythonEnvironment(at: LocalPath($0, in: folder).path) != nil
-            }),
-            let wanted = wantedEnvironment, isWanted(wanted)
+            })
         {
-            files.withEnv = true
+            if let wanted = wantedEnvironment {
+                if isWanted(wanted) { files.withEnv = true }
+            } else if let bin = searchPath.first(where: { Files.exists("\($0)/python3") }),
+                let found = PythonEnvironment(at: LocalPath(bin).parent.path), isWanted(found)
+            {
+                files.with.append(found.path)
+            }
         }
         let named = try namedFolders(files)
         let isAutomatic = files.here && !files.withoutEnv
