@@ -75,20 +75,7 @@ package struct SoftwareChoice {
             self.variables[key] = value
         }
         var files = files
-        // The commands of a later `exec` are unknown.
-        if spec.sync == true, !hasOwnRoot, !files.withoutEnv, usedEnvironments.isEmpty,
-            !files.with.contains(where: {
-                PythonEnvironment(at: LocalPath($0, in: folder).path) != nil
-            })
-        {
-            if let wanted = wantedEnvironment {
-                if isWanted(wanted) { files.withEnv = true }
-            } else if let bin = searchPath.first(where: { Files.exists("\($0)/python3") }),
-                let found = PythonEnvironment(at: LocalPath(bin).parent.path), isWanted(found)
-            {
-                files.with.append(found.path)
-            }
-        }
+        if spec.sync == true, !hasOwnRoot { addShellEnvironment(to: &files, searchPath) }
         let named = try namedFolders(files)
         let isAutomatic = files.here && !files.withoutEnv
         let own = isAutomatic ? usedEnvironments.first { isInProject($0) && isWanted($0) } : nil
@@ -147,6 +134,19 @@ package struct SoftwareChoice {
                     + "activate one, or name it with --with DIR")
         }
         return [wanted.path] + others
+    }
+
+    /// Asks for the environment that the shell's `python3` has, since the commands of a later `exec` are unknown.
+    private func addShellEnvironment(to files: inout FileOptions, _ searchPath: [String]) {
+        let named = files.with.compactMap { PythonEnvironment(at: LocalPath($0, in: folder).path) }
+        guard !files.withoutEnv, usedEnvironments.isEmpty, named.isEmpty else { return }
+        if let wanted = wantedEnvironment {
+            if isWanted(wanted) { files.withEnv = true }
+        } else if let bin = searchPath.first(where: { Files.exists("\($0)/python3") }),
+            let found = PythonEnvironment(at: LocalPath(bin).parent.path), isWanted(found)
+        {
+            files.with.append(found.path)
+        }
     }
 
     private mutating func chooseForCommand(sendsEnvironment: Bool) {
