@@ -36,11 +36,11 @@ emulating() (
     "$@"
 )
 
-# cross_build SYSTEM NAME...: builds for the arm64 Debian in SYSTEM without optimising, and prints the programs' folder.
+# cross_build SYSTEM optimised|unoptimised NAME...: builds for the arm64 Debian in SYSTEM, and prints the programs' folder.
 cross_build() {
     # shellcheck disable=SC2016
     unshare --mount bash -euo pipefail -c 'source "$0"; build_with_cross_tools "$@"' "${BASH_SOURCE[0]}" "$@" >&2 || return
-    echo "$cross/unoptimised/release"
+    echo "$cross/$2/release"
 }
 
 # Only /usr is exchanged, so that git keeps this machine's settings.
@@ -60,12 +60,10 @@ build_with_cross_tools() {
     install -C "$root/Scripts/lib/cross-swiftc" "$bin/swiftc"
     # shellcheck disable=SC2317 # `build` calls it.
     toolchain() { echo "$cross/toolchain/bin"; }
-    quick=$cross/unoptimised/release
+    release=$cross/optimised/release quick=$cross/unoptimised/release
     build_flags=(--triple aarch64-unknown-linux-gnu --sdk "$1" -Xswiftc -sdk -Xswiftc "$1")
-    build "$quick" "${@:2}"
+    build "$cross/$2/release" "${@:3}"
 }
 
-# run_arm64 SYSTEM PROGRAM ARGUMENT...: runs one program under qemu-user, with SYSTEM's libraries.
-run_arm64() {
-    "$cross_tools/usr/bin/qemu-aarch64" -cpu neoverse-n1 -L "$1" "${@:2}"
-}
+# run_arm64 SYSTEM PROGRAM ARGUMENT...: runs a program and its children under qemu-user, with SYSTEM's libraries.
+run_arm64() { emulating env QEMU_CPU=neoverse-n1 "QEMU_LD_PREFIX=$1" "${@:2}"; }
