@@ -70,7 +70,8 @@ package struct StoreSurvey: Sendable {
         }
         for store in folder.stores.all {
             let (units, freeBytes) = (store.units, store.freeBytes)
-            let surplus = VersionStore.surplus(of: units, ages: ages, freeBytes: freeBytes)
+            let surplus = withoutUnfinished(
+                VersionStore.surplus(of: units, ages: ages, freeBytes: freeBytes))
             let totalBytes = units.reduce(0) { $0 + $1.sizeBytes }
             let budgetBytes = VersionStore.budgetBytes(of: freeBytes + totalBytes)
             let cause: RemovalCause =
@@ -93,6 +94,14 @@ package struct StoreSurvey: Sendable {
             if units.contains(where: { !store.has($0) }) { return notes }
         }
         return nil
+    }
+
+    /// Spares the versions that a follower needs, to put back what its task removes again.
+    private func withoutUnfinished(_ units: [VersionStore.Unit]) -> [VersionStore.Unit] {
+        let unfinished = Set(units.map(\.journal)).filter { name in
+            folder.file(named: name).entries.values.contains { $0.round != nil }
+        }
+        return units.filter { !unfinished.contains($0.journal) }
     }
 
     /// Runs `remove`, and names the files of these journals whose old versions have gone with that.

@@ -61,6 +61,11 @@ import Testing
         }
     }
 
+    /// On this day another download exceeds the budget, and then the followed task drops a file.
+    @Test(.needsRoot) func `the budget spares what a follower has replaced`() async throws {
+        #expect(try await play([1_978], onSmallDisk: true) == nil)
+    }
+
     @Test(.slow, arguments: MergeRule.allCases.filter { $0 != .echo })
     func `a mutation of each rule is caught`(rule: MergeRule) async throws {
         #expect(try await play(1...200, mutation: rule) != nil)
