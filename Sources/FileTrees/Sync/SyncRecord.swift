@@ -63,7 +63,10 @@ package final class SyncRecord {
         attempt = number
         entries = entries.mapValues { entry in
             var entry = entry
-            if entry.state == .sent || entry.state == .fetched { entry.state = .due }
+            // What the last attempt has deleted may be back, in any earlier version.
+            let wasDeleted =
+                entry.state == .apart && entry.task == nil && !entry.replaceable.versions.isEmpty
+            if entry.state == .sent || entry.state == .fetched || wasDeleted { entry.state = .due }
             return entry
         }
     }

@@ -40,6 +40,11 @@ import Testing
         }
     }
 
+    /// On these days the task deletes a file of the user's, and a new attempt begins with it.
+    @Test func `a new attempt gets a file that the last one has deleted`() async throws {
+        #expect(try await play([430, 758, 886]) == nil)
+    }
+
     @Test(.slow) func `a mutation of the rule for returning edits is caught`() async throws {
         #expect(try await play(1...200, mutation: .echo) != nil)
     }
