@@ -12,7 +12,7 @@ import Testing
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct ProgramPlacementTests {
     private let home: FakeHome
     private let own = Architecture.current
-    private let other: Architecture = Architecture.current == .amd64 ? .arm64 : .amd64
+    private let other = Architecture.current.other
 
     init() throws {
         home = try FakeHome()
@@ -41,6 +41,54 @@ import Testing
         return (spec, notice)
     }
 
+    /// What is said once the cluster has given a task its architecture.
+    private func notice(_ line: String, on architecture: Architecture?, waits: Bool = false)
+        async throws -> String?
+    {
+        let plan = try await home.run("--here \(line)", in: "work")
+        let placement = try #require(
+            try ProgramPlacement(of: plan.uploads, script: nil, offered: Architecture.allCases))
+        var spec = plan.spec
+        _ = placement.apply(to: &spec)
+        var task = TaskView(id: "task", state: .queued, command: spec.command, submitted: "")
+        task.arch = architecture?.description
+        if waits { task.waiting = WaitView(kind: "no_eligible_node", reason: "") }
+        return placement.notice(about: task, sentAs: spec)
+    }
+
+    @Test func `files that do not fit a task's architecture are named`() async throws {
+        #expect(try await notice("make", on: other) == nil)
+        #expect(
+            try await notice("--arch \(own) ./foreign", on: own)?
+                .hasPrefix("foreign is built for \(other), and the task runs on \(own);") == true)
+        #expect(try await notice("--arch any make", on: nil)?.contains("may run on \(own)") == true)
+        try compile("work/main.o", for: own)
+        #expect(try await notice("make", on: own)?.hasPrefix("foreign is built") == true)
+        #expect(try await notice("make", on: other)?.hasPrefix("main.o is built") == true)
+        #expect(try await notice("./foreign", on: other) == nil)
+    }
+
+    @Test func `a build folder for each architecture gets no warning`() async throws {
+        try compile("work/native/foreign", for: own)
+        for architecture in [own, other, nil] {
+            #expect(try await notice("make", on: architecture) == nil)
+        }
+    }
+
+    @Test func `the files that make a task wait are named`() async throws {
+        #expect(try await notice("make", on: other, waits: true) == "foreign is built for \(other)")
+    }
+
+    @Test func `the client alone does not bring the environment that it is installed in`()
+        async throws
+    {
+        try home.venv("env")
+        try home.write("env/bin/client", "#!/bin/sh")
+        #expect(try await place("~/env/bin/client").spec.software?.architecture == "\(own)")
+        try home.write("env/bin/magpie", "#!/bin/sh")
+        #expect(try await place("~/env/bin/client").spec.software?.architecture == nil)
+    }
+
     @Test(arguments: [
         "./foreign native", "sh -c ./foreign|wc", "sh ~/work/job.sh", "env ~/work/link",
     ])
@@ -48,6 +96,7 @@ import Testing
         try compile("work/native", for: own)
         let (spec, notice) = try await place(line)
         #expect(spec.localPrograms == "\(other)" && notice == nil)
+        #expect(spec.localArch == "\(own)")
         #expect(try await place("true").spec.localPrograms == nil)
         #expect(try await place("true", script: "srun ./native").spec.localPrograms == "\(own)")
     }

@@ -32,4 +32,43 @@ import Testing
             (named == nil ? survey.typicalProgram : survey.namedProgram)?.architecture == expected)
         #expect(named != nil || survey.namedProgram == nil)
     }
+
+    private func object(_ machine: UInt8) -> [UInt8] {
+        [0x7F] + "ELF".utf8 + [UInt8](repeating: 0, count: 14) + [machine, 0]
+    }
+
+    @Test(
+        arguments: [
+            (["/": 7, "//": 30], "20", .arm64), ([:], "20", .arm64), (["/": 4], "x", nil),
+        ] as [([String: Int], String, Architecture?)])
+    func `a static library has the architecture of its first object`(
+        tables: [String: Int], size: String, expected: Architecture?
+    ) throws {
+        func header(_ name: String, _ size: String) -> [UInt8] {
+            let (start, end) = (String(repeating: " ", count: 48 - name.count), 10 - size.count)
+            return Array("\(name)\(start)\(size)\(String(repeating: " ", count: end))`\n".utf8)
+        }
+        var bytes = Array("!<arch>\n".utf8)
+        for (name, count) in tables {
+            bytes += header(name, "\(count)") + [UInt8](repeating: 10, count: count + count % 2)
+        }
+        let scratch = try Scratch()
+        try scratch.write(bytes + header("add.o/", size) + object(183), to: "libadd.a")
+        let survey = try ProgramSurvey(of: [PackSource(path: scratch.path)], names: [])
+        #expect(survey.typicalProgram?.architecture == expected)
+    }
+
+    @Test func `a merge names the compiled files that it writes`() throws {
+        let (scratch, store) = (try Scratch(), TestStore())
+        try scratch.shell("mkdir task here; echo '#!/bin/sh' >task/script; chmod +x task/script")
+        for name in ["task/new.o", "task/data", "task/same.o", "here/same.o"] {
+            try scratch.write(object(183), to: name)
+        }
+        var (options, found) = (MergeOptions(), [String: Architecture]())
+        options.observer.compiled = { found[$0] = $1 }
+        try TreeUnpacker.merge(
+            try store.pack(scratch["task"]).tree.digest, from: store.blobs, into: scratch["here"],
+            options: options)
+        #expect(found == [scratch["here/new.o"]: .arm64])
+    }
 }

@@ -83,6 +83,19 @@ import Testing
         #expect(used(cluster) == row.expected)
     }
 
+    @Test(arguments: [(nil, "x86_64"), (.amd64, "aarch64")] as [(Architecture?, String)])
+    func `inputs go to the other architecture only if a client has searched them`(
+        local: Architecture?, expected: String
+    ) throws {
+        let cluster = try cluster()
+        var spec = FileCluster.spec(inputs: FileCluster.tree(9))
+        (spec.constraints, spec.localArchitecture) = (["card=big"], local)
+        cluster.put(FileCluster.tree(9), on: 0)
+        cluster.submit(1, spec)
+        let stored = try cluster.node(0) { $0.spec(of: FileCluster.task(1)) }
+        #expect(stored?.requiredArchitecture == expected)
+    }
+
     @Test func `a task waits for its architecture while those nodes are down, and why says so`()
         throws
     {

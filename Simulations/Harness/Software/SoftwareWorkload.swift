@@ -74,7 +74,9 @@ struct SoftwareWorkload {
 
     /// Lets some tasks come from a machine like the foreigner.
     mutating func equipSubmitter(of spec: inout TaskSpec) {
-        if foreigner != nil, random.happens(Self.taskShare) { spec.localArchitecture = .arm64 }
+        if foreigner != nil {
+            spec.localArchitecture = random.happens(Self.taskShare) ? .arm64 : .amd64
+        }
     }
 
     /// Installs system files that a machine lacks: occasionally one file if `duringFaults`,

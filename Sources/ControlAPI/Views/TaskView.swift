@@ -12,6 +12,8 @@ package struct TaskView: Codable, Hashable, Sendable {
     package var labels: [String]?
     /// The name of the newest attempt's node.
     package var node: String?
+    /// The architecture that the task's nodes must have; absent if any serves, and before 0.8.0.
+    package var arch: String?
     /// The process's exit code, once there is one.
     package var exitCode: Int32?
     /// Whether the kernel OOM-killed one of the task's processes.
@@ -111,7 +113,7 @@ package struct TaskView: Codable, Hashable, Sendable {
         case unconfirmed, usage, name, labels, spec, outputs, array, dependencies, member
         case submitter, priority, schedule, waiting
         case checkpoint, ranks, pause, results, causes, gpus
-        case held, first, changes, replaces
+        case held, first, changes, replaces, arch
         case timeoutSeconds = "timeout_seconds"
         case maxParallel = "max_parallel"
         case keptUntil = "kept_until"

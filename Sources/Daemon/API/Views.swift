@@ -12,6 +12,7 @@ extension TaskView {
             submitted: Quantities.text(task.submitted))
         (name, labels) = (task.spec.name, task.spec.labels)
         node = task.nodeName ?? task.node.map { "\($0)" }
+        arch = task.spec.requiredArchitecture
         exitCode = task.exit?.code
         outOfMemory = task.exit?.wasOutOfMemory ?? false
         attempt = task.attempt

@@ -316,6 +316,11 @@ final class EntryPlacer {
         order.note(new.entry, named: file.name, in: file.folder)
         result.writtenCount += 1
         if let status = file.status { noteWritten(status, as: new.entry) }
+        if new.entry.kind == .file, let compiled = observer.compiled,
+            let built = file.architecture(mode: new.entry.mode)
+        {
+            compiled(file.path, built)
+        }
         if new.entry.kind == .link, links.count < Self.checkedLinkCountMax {
             links.append((file.path, new.entry.linkTarget))
         }

@@ -1,4 +1,5 @@
 import Glibc
+import Model
 
 /// A name in an open folder of the user's.
 struct LocalFile {
@@ -29,6 +30,11 @@ struct LocalFile {
 
     /// The path for messages.
     var path: String { folder.localPath(of: name) }
+
+    /// What a regular file with this mode is compiled for, if anything.
+    func architecture(mode: some BinaryInteger) -> Architecture? {
+        Architecture(ofFile: name, mode: mode) { folder.file.openFile(FileName(name)) }
+    }
 
     /// Whether the file still has this status, apart from the ctime, which a new hard link sets.
     func isStill(_ known: FileStatus) -> Bool { status?.isSameFile(as: known) == true }

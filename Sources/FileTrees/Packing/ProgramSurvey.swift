@@ -11,12 +11,12 @@ package struct ProgramSurvey: Sendable {
     }
 
     private var named: [[Architecture: TreePath]]
-    private var all: [Architecture: TreePath] = [:]
+    private var all: [Architecture: [TreePath]] = [:]
 
     /// A file that the first matching set of names has found; `nil` if its finds differ.
     package var namedProgram: Program? { named.first { !$0.isEmpty }.flatMap(Self.only) }
     /// One of the files; `nil` unless all have one architecture.
-    package var typicalProgram: Program? { Self.only(all) }
+    package var typicalProgram: Program? { Self.only(all.compactMapValues(\.last)) }
 
     /// Opens the executable files, libraries and object files in `sources`.
     ///
@@ -24,23 +24,33 @@ package struct ProgramSurvey: Sendable {
     package init(of sources: [PackSource], names: [Set<String>]) throws {
         named = names.map { _ in [:] }
         try SelectedWalk(sources, options: PackOptions()).run { item in
-            guard item.status.kind == .file else { return }
-            let name = String(
-                decoding: item.path.bytes.split(separator: .slash).last ?? [], as: UTF8.self)
-            guard
-                item.status.mode & 0o111 != 0
-                    || name.split(separator: ".").dropFirst().contains(where: {
-                        $0 == "so" || $0 == "o"
-                    }),
-                let head = item.folder.openFile(item.name, follows: item.follows)?
-                    .read(limit: Architecture.elfHeadSizeBytes),
-                let found = Architecture(elfHead: head)
+            guard item.status.kind == .file,
+                let found = Architecture(
+                    ofFile: item.path.name, mode: item.status.mode,
+                    open: { item.folder.openFile(item.name, follows: item.follows) })
             else { return }
-            all[found] = item.path
+            all[found, default: []].append(item.path)
+            let name = String(decoding: item.path.name, as: UTF8.self)
             if let rank = names.firstIndex(where: { $0.contains(name) }) {
                 named[rank][found] = item.path
             }
         }
+    }
+
+    /// The files for `architecture`; a named one stands for all.
+    package func files(for architecture: Architecture) -> [TreePath] {
+        named.first { !$0.isEmpty }?[architecture].map { [$0] } ?? all[architecture] ?? []
+    }
+
+    /// The files for `built` that a task on `target` may try to use.
+    ///
+    /// A file with a namesake for `target` is left out, as in a build folder for each architecture.
+    package func misfits(for built: Architecture, on target: Architecture) -> [TreePath] {
+        if let first = named.first(where: { !$0.isEmpty }) {
+            return first[target] == nil ? files(for: built) : []
+        }
+        let namesakes = Set((all[target] ?? []).map(\.name))
+        return files(for: built).filter { !namesakes.contains($0.name) }
     }
 
     private static func only(_ files: [Architecture: TreePath]) -> Program? {

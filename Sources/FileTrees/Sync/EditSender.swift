@@ -1,4 +1,4 @@
-import Model
+package import Model
 
 /// Turns the changes in a synced folder into messages for `EditReceiver`, and records its replies.
 ///
@@ -81,6 +81,15 @@ package final class EditSender: @unchecked Sendable {
             }
         }
         try record.save()
+    }
+
+    /// The programs, libraries and object files for `architecture` that are about to be sent.
+    package func files(for architecture: Architecture) -> [TreePath] {
+        edits.map(\.edit).filter { edit in
+            guard let content = edit.content, content.kind == .file else { return false }
+            return record.folder.file(at: edit.path)?.architecture(mode: content.mode)
+                == architecture
+        }.map(\.path)
     }
 
     /// The next bytes for the receiver; empty at the end.

@@ -72,7 +72,7 @@ package struct TaskSpec: Hashable, Sendable {
     package var software: TaskSoftware?
     /// The architecture that the user asked for.
     package var askedArchitecture: ArchitectureChoice?
-    /// The architecture of the submitter's machine; `nil` for x86-64.
+    /// The submitter's architecture; `nil` for x86-64, if the inputs were not searched for programs.
     package var localArchitecture: Architecture?
     /// The architecture of the ELF files among the inputs, if the client has looked for them.
     package var programArchitecture: Architecture?

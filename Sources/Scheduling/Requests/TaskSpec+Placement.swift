@@ -25,7 +25,8 @@ extension TaskSpec {
             guard let asked, asked != built else { return settle(on: built) }
             throw Refusal(
                 .invalid,
-                "\(subject) is built for \(built), and --arch asks for \(asked); \(remedy)")
+                "\(subject) is built for \(built), and \(architectureOption) asks for \(asked); \(remedy)"
+            )
         }
         architecture = nil
         guard asked == nil, staysOnOneArchitecture else { return }
@@ -38,12 +39,14 @@ extension TaskSpec {
             throw Refusal(
                 .invalid,
                 "the task's programs and the files that it takes from other steps are not of one "
-                    + "architecture; choose one with \(isSupervisedJob ? "-C" : "--arch") x86_64 or aarch64"
+                    + "architecture; choose one with \(architectureOption) x86_64 or aarch64"
             )
         }
         if let built = built.first { return settle(on: built) }
         let wishes = (parents + [localArchitecture ?? .amd64] + offered).filter(offered.contains)
-        let fitting = offered.count > 1 ? wishes.first { fits($0, members) } : nil
+        // A client that names no architecture has not searched its files for programs.
+        let mayMove = offered.count > 1 && (files?.inputs == nil || localArchitecture != nil)
+        let fitting = mayMove ? wishes.first { fits($0, members) } : nil
         settle(on: fitting ?? wishes.first ?? localArchitecture ?? .amd64)
     }
 
@@ -55,15 +58,15 @@ extension TaskSpec {
     private func fixedArchitecture(_ catalog: ImageCatalog)
         -> (Architecture, subject: String, remedy: String)?
     {
+        let other = askedArchitecture?.architecture ?? .amd64
         guard case .image(let name, let digest?) = rootfs else {
             return software?.architecture.flatMap { Architecture($0) }.map {
                 (
                     $0, "the software that the task gets from your machine",
-                    "omit --arch, or use the nodes' software or an --image: add --without-env, and omit any --with"
+                    "omit \(architectureOption), or \(remedyForSoftware(on: "\(other)"))"
                 )
             }
         }
-        let other = askedArchitecture?.architecture ?? .amd64
         // A retry's image may have lost its name.
         return (
             catalog.architecture(of: digest, named: name) ?? architecture ?? .amd64,

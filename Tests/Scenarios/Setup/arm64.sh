@@ -48,6 +48,24 @@ builds_and_runs_a_program() {
     in_project rm arm-tool
 }
 
+names_files_of_the_other_kind() {
+    in_project rm x86-tool
+    says 0 'main.o and test are built for aarch64, and this machine is x86_64' \
+        in_project client run --arch arm64 sh -c 'gcc -c main.c && gcc -o test main.o'
+    in_project cp /usr/bin/uname test
+    says 126 'test is built for x86_64, and the task runs on aarch64' in_project client run --arch arm64 ./test
+    in_project rm main.o test
+    in_project client run -d --sync --name dev --arch arm64 sleep 900
+    await "the task runs" says 0 'State:? +running' client status dev
+    says 0 'Architecture:? +aarch64' client status dev
+    in_project cp /usr/bin/uname x86-tool
+    says 0 'x86-tool is built for x86_64, and the task runs on aarch64' in_project client exec dev true
+    says 0 'synced is built for aarch64, and this machine' in_project client exec dev cp /usr/bin/uname synced
+    client cancel dev
+    in_project rm synced
+    says 0 aarch64 client slurm sinfo -o %f
+}
+
 passes_a_program_to_the_next_step() {
     in_project client run -d --name compile --arch arm64 gcc -o step main.c
     prints built in_project client run --after compile ./step
@@ -105,6 +123,7 @@ try_mixed_cluster() {
     [ "$failures" -eq 0 ] || return 0
     check "containers run on both architectures" runs_containers
     check "a project's programs run where they can" builds_and_runs_a_program
+    check "files of the other architecture are named" names_files_of_the_other_kind
     check "a step runs what its parent has built" passes_a_program_to_the_next_step
     check "a checkpoint moves from arm64 to x86-64" resumes_a_checkpoint
     check "an image runs on its architecture" runs_an_image

@@ -2,6 +2,7 @@ import APIClient
 import Console
 import ControlAPI
 import JobRuntime
+import Model
 
 /// `sinfo`: lists partitions and their nodes.
 struct Sinfo: SlurmProgram {
@@ -160,7 +161,10 @@ extension NodeView {
     var gres: String {
         Self.listed((resources ?? [:]).map { "\($0.key):\($0.value.total)" }.sorted())
     }
-    var features: String { Self.listed(values(of: Self.featureKey)) }
+    var features: String {
+        let foreign = [arch].compactMap { $0 }.filter { $0 != "\(Architecture.current)" }
+        return Self.listed((values(of: Self.featureKey) + foreign).distinct)
+    }
 
     private static func listed(_ items: [String]) -> String {
         items.isEmpty ? "(null)" : items.joined(separator: ",")

@@ -46,6 +46,8 @@ final class LocalMerge {
     private var dangling = NamedFiles()
     private var unlinkable = NamedFiles()
     private var respelled = NamedFiles()
+    /// The results for the other architecture; `nil` if the task has run on this machine's.
+    private var foreign: CompiledFiles?
     private var untouched: [TreePath: String] = [:]
     private var isBackdated = false
     private var partial: String?
@@ -73,6 +75,7 @@ final class LocalMerge {
         (self.task, lineage, isRenaming) = (task.id, Lineage(of: task), destination.namesCopy)
         runsBuild = ArgumentPaths.parts(of: task.command).contains(
             where: KnownTools.builds.contains)
+        if task.arch != "\(Architecture.current)" { foreign = CompiledFiles(for: .current.other) }
         isMirror = destination.comparison?.isMirror == true
         origins = UploadCacheFolder()?.origins(for: task.schedule ?? task.id) ?? FileOrigins()
         isUploadUnknown =
@@ -175,6 +178,11 @@ final class LocalMerge {
             }
             add(note, canRepeat: hasEnded || selection.subpath.isRoot)
         }
+        if foreign != nil, !part.isInputs {
+            options.observer.compiled = { [self] in
+                if $1 != .current { foreign?.add(Self.shown($0)) }
+            }
+        }
         if hasEnded, syncRecord == nil {
             searchEdit(in: selection.subpath.isRoot ? destination : ".")
             options.policy.editNanoseconds = edit?.nanoseconds
@@ -240,6 +248,10 @@ final class LocalMerge {
             lines.append(
                 "client: \(edit.path) is newer than the task's copy, so the files that came back "
                     + "are dated before it, and make will rebuild what depends on it")
+        }
+        if let line = foreign?.warningAtHome {
+            lines.append("client: \(line)")
+            foreign = CompiledFiles(for: .current.other)
         }
         if let path = partial.take() {
             lines.append(

@@ -43,6 +43,14 @@ package struct EditNotices {
         }
     }
 
+    /// Notes compiled files of this machine's architecture, for a task that has another.
+    mutating func note(misfits: [TreePath], on target: Architecture, in top: String) {
+        let paths = misfits.filter { told.insert("\($0) \(target)").inserted }
+        let files = CompiledFiles(
+            paths.map { LocalUser.current.shown("\(top)/\($0)") }, for: .current)
+        if let line = files.warning(onTaskThat: "runs on \(target)") { lines.append(line) }
+    }
+
     /// Notes the files that an earlier command has not sent.
     mutating func note(outdated: [TreePath], in top: String) {
         var files = NamedFiles()

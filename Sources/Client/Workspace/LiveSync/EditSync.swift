@@ -142,6 +142,9 @@ package final class EditSync: @unchecked Sendable {
             return try EditSender(record, scan: scan, task: id, known)
         }
         defer { notices.note(unsent: sender.unsent, in: record.folder.top) }
+        if let target = task.foreignArchitecture {
+            notices.note(misfits: sender.files(for: .current), on: target, in: record.folder.top)
+        }
         while sender.hasEdits { try sender.take(try await transport(sender.next)) }
         return true
     }

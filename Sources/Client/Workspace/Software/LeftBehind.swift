@@ -66,6 +66,14 @@ package struct LeftBehind: Sendable {
                 })
             return nil
         }
+        if let there = task.foreignArchitecture, option?.hasPrefix("--with") == true,
+            text.hasPrefix("the environment ")
+        {
+            Output.notice(
+                "your environment does not run on \(there); use the node's own programs, such as "
+                    + "python3, or an --image for \(there)")
+            return ""
+        }
         guard !omitsHomePaths || option?.hasPrefix("--home-path") != true else { return nil }
         Output.notice(text)
         Output.notice(

@@ -176,7 +176,8 @@ package struct SoftwareChoice {
         for environment in command.activated.compactMap(PythonEnvironment.init(holding:)) {
             add(environment)
         }
-        for path in command.programs + command.mentioned + ArgumentPaths.parts(of: words) {
+        for path in command.programs + command.mentioned + ArgumentPaths.parts(of: words)
+        where Self.isUsers(path) {
             if let active = PythonEnvironment(around: path, activeIn: variables),
                 // Conda's base has common tools, which a script may only seem to use.
                 !active.isCondaRoot || LocalPath(path).parent.path != "\(active.path)/bin"
@@ -229,12 +230,20 @@ package struct SoftwareChoice {
     private var usedEnvironments: [PythonEnvironment] {
         // Count conda's base environment only if the command mentions its Python. The base
         // environment is often active, and also provides common tools like `xz`.
-        let mentioned = command.mentioned.compactMap { program in
+        let mentioned = command.mentioned.filter(Self.isUsers).compactMap { program in
             PythonEnvironment(holding: program)
                 .flatMap { $0.isCondaRoot && !LocalCommand.isPython(program) ? nil : $0 }
         }
         return (uvEnvironment.map { [$0] } ?? [])
-            + command.programs.compactMap(PythonEnvironment.init(holding:)) + mentioned
+            + command.programs.filter(Self.isUsers).compactMap(PythonEnvironment.init(holding:))
+            + mentioned
+    }
+
+    /// Whether a program is the user's, and not this client, which a task gets from its node.
+    private static func isUsers(_ program: String) -> Bool {
+        let (names, real) = (["client", "magpie"], LocalPath(LocalPath(program).destination))
+        return !names.contains(real.name ?? "")
+            || !names.allSatisfy { Files.exists("\(real.parent.path)/\($0)") }
     }
 
     private func isInProject(_ environment: PythonEnvironment) -> Bool {

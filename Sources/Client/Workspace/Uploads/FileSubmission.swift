@@ -32,6 +32,8 @@ package struct FileSubmission {
     private var cache: UploadCache?
     /// Why the command's program file was not uploaded.
     private var omission: String?
+    /// The upload's compiled files, unless the user has been told about them.
+    private var programs: ProgramPlacement?
     /// The node at which the latest upload began.
     private var uploadNode: String?
 
@@ -158,6 +160,7 @@ package struct FileSubmission {
                 }
                 let notice = placement?.apply(to: &request.spec)
                 if !isRetry { Output.notice(notice) }
+                programs = notice == nil ? placement : nil
                 request.spec.files = FilesView(
                     inputs: inputs.map { TreeView($0) }, download: plain.spec.files?.download,
                     program: plan.fallbackProgram)
@@ -183,14 +186,16 @@ package struct FileSubmission {
     /// Submits the task.
     package mutating func submit() async throws -> SubmitReply {
         do {
-            return try await api.connection.submit(request, isAttached: isAttached)
+            let reply = try await api.connection.submit(request, isAttached: isAttached)
+            Output.notice(programs?.notice(about: reply.task, sentAs: request.spec))
+            return reply
         } catch let failure as ClientFailure where failure.refusal != nil && hasLeftUploads {
             try await upload(caches: UploadCacheFolder())
             return try await submit()
         } catch let failure as ClientFailure
             where failure.refusal != nil && request.spec.files?.program != nil
         {
-            (omission, request) = (failure.message, plain)
+            (omission, request, programs) = (failure.message, plain, nil)
             return try await submit()
         }
     }

@@ -36,9 +36,12 @@ struct ProgramPlacement: Sendable {
                 (installed.namedProgram ?? installed.typicalProgram)?.architecture.description
         }
         // A step that takes files follows its parents, unless it names a program.
-        let takesFiles = spec.dependencies?.contains { $0.upload != nil } == true
-        let program = inputs.namedProgram ?? (takesFiles ? nil : inputs.typicalProgram)
-        if offered.count > 1 { spec.localPrograms = program?.architecture.description }
+        let program = inputs.namedProgram ?? (Self.takesFiles(spec) ? nil : inputs.typicalProgram)
+        if offered.count > 1 {
+            (spec.localArch, spec.localPrograms) = (
+                "\(Architecture.current)", program?.architecture.description
+            )
+        }
         if let fixed = spec.software?.architecture { return notice(about: spec, boundTo: fixed) }
         guard let program, spec.image == nil else { return nil }
         let (built, isNamed) = (program.architecture, inputs.namedProgram != nil)
@@ -56,9 +59,32 @@ struct ProgramPlacement: Sendable {
             + "\(option) \(Architecture.current)"
     }
 
+    /// Names the files that do not fit the architecture that a task got, or that make it wait.
+    func notice(about task: TaskView, sentAs spec: SpecView) -> String? {
+        let chosen = task.arch.flatMap { Architecture($0) }
+        if let chosen, task.waiting?.kind == "no_eligible_node", spec.arch == nil,
+            spec.localPrograms == task.arch
+        {
+            return CompiledFiles(inputs.files(for: chosen).map(\.description), for: chosen).fact
+        }
+        // A parent may replace any file.
+        guard !Self.takesFiles(spec) else { return nil }
+        return (chosen.map { [$0] } ?? offered).lazy.compactMap { target in
+            let paths = inputs.misfits(for: target.other, on: target).map(\.description)
+            return CompiledFiles(paths, for: target.other)
+                .warning(onTaskThat: "\(chosen == nil ? "may run" : "runs") on \(target)")
+        }.first
+    }
+
+    private static func takesFiles(_ spec: SpecView) -> Bool {
+        spec.dependencies?.contains { $0.upload != nil } == true
+    }
+
     /// What the user should know about a task that its installed folders bind.
     private func notice(about spec: SpecView, boundTo fixed: String) -> String? {
-        let remedy = installed == nil ? "deactivate it, or add --without-env" : "omit --with"
+        let remedy =
+            installed == nil
+            ? "deactivate it, or add --without-env" : "add --without-env, and omit any --with"
         let cause = installed == nil ? "your environment is" : "the installed folders are"
         if let program = inputs.namedProgram, program.architecture.description != fixed {
             return "\(Self.fact(about: program)) and \(cause) for \(fixed), so the task cannot "

@@ -35,7 +35,9 @@ struct Receipt: Sendable {
         {
             notices.append("no message is sent until you say where to: client notify set URL")
         }
-        if let text = node.spec(of: task).flatMap({ Self.detour(of: $0, node.architectures) }) {
+        if let spec = node.spec(of: task),
+            let text = Self.detour(of: spec, node.architectures) ?? Self.misfit(ofRetry: spec)
+        {
             notices.append(text)
         }
         if let text = wait?.text { notices.append(text) }
@@ -49,7 +51,17 @@ struct Receipt: Sendable {
             spec.software?.architecture == nil, spec.rootfs.imageName == nil,
             spec.dependencies.allSatisfy({ $0.upload == nil })
         else { return nil }
+        let hasUnsearched = !spec.data.isEmpty || !spec.volumes.isEmpty
         return "the task runs on \(chosen), since the \(own) nodes cannot run it"
+            + (hasUnsearched ? "; a program in a data set or a volume must be built for that" : "")
+    }
+
+    /// Says that a retry leaves the architecture of its programs; for a new task, the client does.
+    private static func misfit(ofRetry spec: TaskSpec) -> String? {
+        guard !spec.replaced.isEmpty || !spec.retried.isEmpty, let built = spec.programArchitecture,
+            let chosen = spec.requiredArchitecture, chosen != "\(built)"
+        else { return nil }
+        return "the task's files hold programs for \(built), and it runs on \(chosen)"
     }
 
     /// Responds with the accepted task, `notices`, and then the receipt's warnings.

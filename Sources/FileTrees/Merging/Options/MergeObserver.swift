@@ -1,9 +1,13 @@
+package import Model
+
 /// Hears what a merge does, and may stop it.
 package struct MergeObserver {
     /// Called for each entry that was saved beside a conflicting local one.
     package var conflict: (MergeConflict) -> Void = { _ in }
     /// Called with each notice for the user, except conflicts.
     package var note: (MergeNote) -> Void = { _ in }
+    /// If set, it is called for each program, library or object file that was written.
+    package var compiled: ((_ path: String, Architecture) -> Void)?
     /// Called for each entry, and about once per MiB.
     package var progress: (TreeProgress) -> Void = { _ in }
     /// Whether to abort the merge; polled for each entry, and about once per MiB.
