@@ -53,7 +53,7 @@ import Testing
         task.checkpoint?.token = "t"
         task.checkpoint?.cause = "c"
         task.checkpoint?.message = "m"
-        (task.ranks, task.headTask, task.replaces) = ([], "h", [])
+        (task.ranks, task.headTask, task.replaces, task.arch) = ([], "h", [], "a")
         task.pause = PauseView(node: "n", since: "t", until: "t", startsOver: true)
         task.patienceSeconds = 1
         (task.timeoutSeconds, task.maxParallel, task.held, task.first) = (1, 1, true, true)

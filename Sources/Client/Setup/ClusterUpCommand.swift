@@ -171,7 +171,8 @@ struct ClusterUpCommand: AsyncParsableCommand {
             let python = SystemPython(path: path)
         else { return }
         let lacking = hosts.filter {
-            $0.report?.node != nil && $0.facts?.pythons.contains(path) == false
+            $0.report?.node != nil && $0.facts?.architecture == .current
+                && $0.facts?.pythons.contains(path) == false
         }
         guard !lacking.isEmpty else { return }
         Output.error(

@@ -12,7 +12,8 @@ extension SpecView {
         ).retriable,
         TaskOption(
             "local_arch", nil, view: \.localArch, spec: \.localArchitecture, type: architecture,
-            help: "The architecture of the submitter's machine (default: x86_64)."),
+            help: "The architecture of the submitter's machine (default: x86_64). With it, a task "
+                + "whose inputs have no programs may go to the other, if only that can run it."),
         TaskOption(
             "local_programs", nil, view: \.localPrograms, spec: \.programArchitecture,
             type: architecture,

@@ -179,6 +179,7 @@ package struct TaskView: Codable, Hashable, Sendable {
         try fields.encodeIfPresent(causes, forKey: .causes)
         try fields.encodeIfPresent(headTask, forKey: .headTask)
         try fields.encodeIfPresent(replaces, forKey: .replaces)
+        try fields.encodeIfPresent(arch, forKey: .arch)
         try fields.encodeIfPresent(schedule, forKey: .schedule)
         try fields.encodeIfPresent(checkpoint, forKey: .checkpoint)
         try fields.encodeIfPresent(checkpointWarning, forKey: .checkpointWarning)

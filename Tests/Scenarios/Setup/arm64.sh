@@ -12,6 +12,7 @@ joins_with_a_second_build() {
     local options=(--set allow-host-network --set profile=wan)
     says 1 'gpu3.* needs a build for aarch64' cluster up "${mixed[@]}" "${options[@]}"
     says 0 '^root@gpu3 +up ' cluster up "${mixed[@]}" "${options[@]}" --build "$1"
+    never_said 'virtual environments need'
     says 0 '^gpu3 +alive .* aarch64$' client nodes
     said_times 2 ' x86_64$'
     says 0 'gpu3 +root +no change' cluster up
@@ -35,6 +36,8 @@ builds_and_runs_a_program() {
         prints built in_project client run ./arm-tool
         prints x86_64 in_project client run ./x86-tool -m
     done
+    says 0 x86_64 in_project client run ./x86-tool -m
+    never_said 'built for'
     in_project sh -c 'printf "#!/bin/sh\n./arm-tool\n" >job.sh'
     prints built in_project client run sh job.sh
     says 0 'arm-tool is built for aarch64, so' in_project client run --arch any sh job.sh
@@ -64,6 +67,10 @@ names_files_of_the_other_kind() {
     client cancel dev
     in_project rm synced
     says 0 aarch64 client slurm sinfo -o %f
+    in_project python3 -m venv --without-pip .venv
+    says 127 'your environment does not run on aarch64' \
+        in_project sh -c '. .venv/bin/activate; client run --arch arm64 --without-env python -V'
+    in_project rm -r .venv
 }
 
 passes_a_program_to_the_next_step() {

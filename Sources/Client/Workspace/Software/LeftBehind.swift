@@ -66,9 +66,7 @@ package struct LeftBehind: Sendable {
                 })
             return nil
         }
-        if let there = task.foreignArchitecture, option?.hasPrefix("--with") == true,
-            text.hasPrefix("the environment ")
-        {
+        if let there = task.foreignArchitecture, option.map(sendsEnvironment) == true {
             Output.notice(
                 "your environment does not run on \(there); use the node's own programs, such as "
                     + "python3, or an --image for \(there)")
@@ -81,6 +79,13 @@ package struct LeftBehind: Sendable {
                 TypedCommand.current?.example(adding: (scriptOptions + [$0]).distinct)
             })
         return option ?? ""
+    }
+
+    /// Whether a suggested option would send a Python environment.
+    private func sendsEnvironment(_ option: String) -> Bool {
+        guard option.hasPrefix("--with ") else { return option == "--with-env" }
+        let path = option.dropFirst("--with ".count).filter { $0 != "'" }
+        return PythonEnvironment(at: LocalPath(path, in: folder).path) != nil
     }
 
     /// The options for the paths that the command's scripts name, at which the task would fail next.
