@@ -20,7 +20,7 @@ extension Architecture {
         self = found
     }
 
-    /// Source: ar(5). A member's header has 60 bytes, with a decimal size at byte 48.
+    /// Reads a static library, whose members have headers of 60 bytes with a size at 48; see ar(5).
     private init?(ofArchive file: Descriptor) {
         var offset = 8
         for _ in 0..<Self.archiveMemberCountMax {
