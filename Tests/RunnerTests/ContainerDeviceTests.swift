@@ -122,9 +122,10 @@ struct ContainerDeviceTests {
             userns.options.hasUserNamespace = true
             // An image whose own `/usr/lib` is writable.
             var image = try await bench.inImage(plain, #","Env":["NVIDIA_VISIBLE_DEVICES=all"]"#)
-            image.volumes = ["bin", "lib64", "lib/x86_64-linux-gnu", "lib/aarch64-linux-gnu"]
+            let arm64 = ["lib/aarch64-linux-gnu", "lib/ld-linux-aarch64.so.1"]
+            image.volumes = (["bin", "lib64", "lib/x86_64-linux-gnu"] + arm64)
                 .map { VolumeMount(source: "/usr/\($0)", target: "/usr/\($0)", isReadOnly: true) }
-                .filter { Files.isDirectory($0.source) }
+                .filter { Files.exists($0.source) }
             image.options.isRootReadOnly = true
             let rows: [(TaskSpec, [String], String)] = [
                 (mknod, [], "-other 0"),

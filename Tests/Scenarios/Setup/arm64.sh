@@ -53,7 +53,7 @@ builds_and_runs_a_program() {
 
 names_files_of_the_other_kind() {
     in_project rm x86-tool
-    says 0 'main.o and test are built for aarch64, and this machine is x86_64' \
+    says 0 'main.o, test are built for aarch64, and this machine is x86_64' \
         in_project client run --arch arm64 sh -c 'gcc -c main.c && gcc -o test main.o'
     in_project cp /usr/bin/uname test
     says 126 'test is built for x86_64, and the task runs on aarch64' in_project client run --arch arm64 ./test
