@@ -58,7 +58,7 @@ names_files_of_the_other_kind() {
     in_project cp /usr/bin/uname test
     says 126 'test is built for x86_64, and the task runs on aarch64' in_project client run --arch arm64 ./test
     in_project rm main.o test
-    in_project client run -d --sync --name dev --arch arm64 sleep 900
+    in_project client run -d --sync --name dev --arch arm64 --without-env sleep 900
     await "the task runs" says 0 'State:? +running' client status dev
     says 0 'Architecture:? +aarch64' client status dev
     in_project cp /usr/bin/uname x86-tool
