@@ -60,7 +60,7 @@ names_files_of_the_other_kind() {
     in_project rm main.o test
     in_project client run -d --sync --name dev --arch arm64 --without-env sleep 900
     await "the task runs" says 0 'State:? +running' client status dev
-    says 0 'Architecture:? +aarch64' client status dev
+    says 0 '^Arch: +aarch64' client status dev
     in_project cp /usr/bin/uname x86-tool
     says 0 'x86-tool is built for x86_64, and the task runs on aarch64' in_project client exec dev true
     says 0 'synced is built for aarch64, and this machine' in_project client exec dev cp /usr/bin/uname synced

@@ -106,7 +106,7 @@ struct StatusPage {
         ] + waitFields + [
             ("Command", Shell.line(task.command)),
             ("Image", task.spec?.image), ("Node", task.ranks == nil ? task.node : nil),
-            ("Architecture", task.arch == "\(Architecture.current)" ? nil : task.arch),
+            ("Arch", task.arch == "\(Architecture.current)" ? nil : task.arch),
             ("Nodes", task.ranks.map { "\($0.count)" }), ("Submitter", task.submitter),
             ("Head task", task.headTask),
             // `arrayFields` names the arrays whose files a retry inherits.
