@@ -9,8 +9,8 @@ extension TaskSpec {
     /// Sets `architecture` for a new task whose image is resolved.
     ///
     /// What the task brings decides first. Otherwise it stays with its parents or its submitter,
-    /// unless only nodes of another architecture could ever run it. A node that is busy, drained or
-    /// down counts, so that the choice does not depend on the moment.
+    /// unless only nodes of another architecture could ever run it, and any inputs were searched.
+    /// A node that is busy, drained or down counts, so that the choice does not depend on the moment.
     mutating func chooseArchitecture(
         _ catalog: ImageCatalog, _ table: TaskTable, _ members: [MemberInfo]
     ) throws(Refusal) {

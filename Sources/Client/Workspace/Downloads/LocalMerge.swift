@@ -46,7 +46,7 @@ final class LocalMerge {
     private var dangling = NamedFiles()
     private var unlinkable = NamedFiles()
     private var respelled = NamedFiles()
-    /// The results for the other architecture; `nil` if the task has run on this machine's.
+    /// The results for the other architecture; `nil` if the task is bound to this machine's.
     private var foreign: CompiledFiles?
     private var untouched: [TreePath: String] = [:]
     private var isBackdated = false

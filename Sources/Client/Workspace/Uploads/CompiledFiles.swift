@@ -7,7 +7,7 @@ struct CompiledFiles {
     private let architecture: Architecture
     private var files = NamedFiles()
 
-    /// Such as `main.o and run are built for aarch64`; `nil` if there are no files.
+    /// Such as `main.o, run are built for aarch64`; `nil` if there are no files.
     var fact: String? {
         files.text.map { "\($0) \(files.count == 1 ? "is" : "are") built for \(architecture)" }
     }
