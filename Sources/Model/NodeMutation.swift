@@ -170,6 +170,8 @@ package enum NodeMutation: String, MutationSwitch {
     case ignoresMachineFaults
     /// Claims tasks that need another architecture.
     case ignoresArchitecture
+    /// Gives a task the other architecture although its files may hold programs.
+    case movesUnsearchedFiles
     /// Treats a data set's tree as unreferenced, so that it may be deleted.
     case forgetsDataSets
     /// Drops its copy of a data set to make room, although fewer than two other nodes have one.

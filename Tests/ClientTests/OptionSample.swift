@@ -180,7 +180,7 @@ struct OptionSample: CustomTestStringConvertible, Sendable {
             request: #"""
                 {"command":["true"],"arch":"arm64","local_arch":"aarch64","local_programs":"x86_64"}
                 """#,
-            wire: "LQEGAQR0cnVlBQVkgICAIAYCgAQIAQELBYCQ38BKOwEHlQEBAZYBAgEBlwEBAA==",
+            wire: "LgEGAQR0cnVlBQVkgICAIAYCgAQIAQELBYCQ38BKOwEHlQEBAZYBAgEBlwECAQA=",
             shown: #"""
                 {"arch":"aarch64","command":["true"],"cpus":0.1,"grace_seconds":10,\#
                 "local_arch":"aarch64","local_programs":"x86_64","memory":67108864,\#

@@ -96,9 +96,17 @@ import Testing
         try compile("work/native", for: own)
         let (spec, notice) = try await place(line)
         #expect(spec.localPrograms == "\(other)" && notice == nil)
-        #expect(spec.localArch == "\(own)")
         #expect(try await place("true").spec.localPrograms == nil)
         #expect(try await place("true", script: "srun ./native").spec.localPrograms == "\(own)")
+    }
+
+    @Test(
+        arguments: [("reads.fastq.gz", "any"), ("tool.tar.gz", nil), ("tool-1.2.zip", nil)]
+            as [(String, String?)])
+    func `an archive may hold programs`(name: String, expected: String?) async throws {
+        try compile("work/native/foreign", for: own)
+        try home.write("work/\(name)")
+        #expect(try await place("true").spec.localPrograms == expected)
     }
 
     @Test func `a file that moves a task without being named is named in a notice`() async throws {
@@ -111,9 +119,10 @@ import Testing
     @Test func `only a named program keeps a step from following its parent`() async throws {
         var parent = DependencyView(task: "parent")
         parent.upload = ""
-        #expect(try await place("true") { $0.dependencies = [parent] }.spec.localPrograms == nil)
-        #expect(
-            try await place("./foreign") { $0.dependencies = [parent] }.spec.localPrograms != nil)
+        for (line, expected) in [("true", "any"), ("./foreign", "\(other)")] {
+            let spec = try await place(line) { $0.dependencies = [parent] }.spec
+            #expect(spec.localPrograms == expected)
+        }
     }
 
     @Test func `only a named program narrows --arch any`() async throws {

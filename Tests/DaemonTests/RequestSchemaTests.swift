@@ -62,7 +62,7 @@ import Testing
         "local_watched":% | [] ["."] ["a","b/c"] null | ["/a"] [""] "a"
         "arch":% | "x86_64" "amd64" "aarch64" "arm64" "any" null | "arm" "" 1
         "local_arch":% | "x86_64" "aarch64" null | "any" "arm64" ""
-        "local_programs":% | "x86_64" "aarch64" null | "any" ""
+        "local_programs":% | "x86_64" "aarch64" "any" null | "arm" ""
         "cache_generation":% | 0 4294967295 null | -1 4294967296 "1"
         "local_home":% | "/a" null | "a" ""
         "local_variables":% | ["a="] null | ["a"] ["="]

@@ -12,6 +12,7 @@ import Testing
             (["run": 183, "bin/tool": 62], nil, nil),
             (["run": 183, "bin/tool": 62], "run", .arm64),
             (["run": 183, "bin/tool": 62], "tool", .amd64),
+            (["tool.bin": 183], "tool.bin", .arm64),
             (["a/run": 183, "b/run": 62], "run", nil),
         ] as [([String: UInt8], String?, Architecture?)])
     func `the named program decides, or else all`(

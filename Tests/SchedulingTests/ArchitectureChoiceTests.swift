@@ -25,6 +25,8 @@ import Testing
         }
     }
 
+    private static let volume = VolumeMount(source: "/data", target: "/data", isReadOnly: true)
+
     private func cluster(arm64 count: Int = 2) throws -> FileCluster {
         try FileCluster(2 + count) { index, configuration in
             configuration.architecture = index < 2 ? "x86_64" : "aarch64"
@@ -55,23 +57,25 @@ import Testing
             ($0.files, $0.askedArchitecture) = (nil, .only(.arm64))
         },
         Row("files", [.amd64]) { _ in },
-        Row("a volume", [.amd64]) {
-            ($0.files, $0.volumes) = (
-                nil, [VolumeMount(source: "/data", target: "/data", isReadOnly: true)]
-            )
-        },
+        Row("a volume", [.amd64]) { ($0.files, $0.volumes) = (nil, [volume]) },
         Row("files from arm64", [.arm64]) { $0.localArchitecture = .arm64 },
-        Row("programs for arm64", [.arm64]) { $0.programArchitecture = .arm64 },
+        Row("programs for arm64", [.arm64]) { $0.programArchitecture = .only(.arm64) },
         Row("programs for x86-64 from arm64", [.amd64]) {
-            ($0.localArchitecture, $0.programArchitecture) = (.arm64, .amd64)
+            ($0.localArchitecture, $0.programArchitecture) = (.arm64, .only(.amd64))
         },
         Row("programs, --arch", [.amd64]) {
-            ($0.programArchitecture, $0.askedArchitecture) = (.arm64, .only(.amd64))
+            ($0.programArchitecture, $0.askedArchitecture) = (.only(.arm64), .only(.amd64))
         },
         Row("--arch any", [.amd64, .arm64]) { $0.askedArchitecture = .any },
         Row("what only arm64 has", [.arm64]) { $0.constraints = ["card=big"] },
         Row("the same, with programs for x86-64", []) {
-            ($0.constraints, $0.programArchitecture) = (["card=big"], .amd64)
+            ($0.constraints, $0.programArchitecture) = (["card=big"], .only(.amd64))
+        },
+        Row("the same, with a volume", []) {
+            ($0.constraints, $0.volumes) = (["card=big"], [volume])
+        },
+        Row("the same, with a volume and --arch any", [.arm64]) {
+            ($0.constraints, $0.volumes, $0.askedArchitecture) = (["card=big"], [volume], .any)
         },
     ])
     func `four tasks that fill a node each use these architectures`(row: Row) throws {
@@ -83,13 +87,13 @@ import Testing
         #expect(used(cluster) == row.expected)
     }
 
-    @Test(arguments: [(nil, "x86_64"), (.amd64, "aarch64")] as [(Architecture?, String)])
+    @Test(arguments: [(nil, "x86_64"), (.any, "aarch64")] as [(ArchitectureChoice?, String)])
     func `inputs go to the other architecture only if a client has searched them`(
-        local: Architecture?, expected: String
+        programs: ArchitectureChoice?, expected: String
     ) throws {
         let cluster = try cluster()
         var spec = FileCluster.spec(inputs: FileCluster.tree(9))
-        (spec.constraints, spec.localArchitecture) = (["card=big"], local)
+        (spec.constraints, spec.programArchitecture) = (["card=big"], programs)
         cluster.put(FileCluster.tree(9), on: 0)
         cluster.submit(1, spec)
         let stored = try cluster.node(0) { $0.spec(of: FileCluster.task(1)) }
@@ -114,7 +118,8 @@ import Testing
     {
         let cluster = try cluster(arm64: 0)
         cluster.submit(
-            1, withFiles { ($0.programArchitecture, $0.localArchitecture) = (.arm64, .arm64) })
+            1,
+            withFiles { ($0.programArchitecture, $0.localArchitecture) = (.only(.arm64), .arm64) })
         cluster.pass(5)
         #expect(used(cluster) == [.amd64])
     }
@@ -131,6 +136,20 @@ import Testing
         #expect(cluster.starts.count == 2 && used(cluster) == [.arm64])
     }
 
+    @Test func `a step waits if its parent's architecture cannot run it, and why says so`() throws {
+        let cluster = try cluster()
+        cluster.submit(1, withFiles())
+        var parent = Dependency(on: FileCluster.task(1), .success)
+        parent.upload = ""
+        cluster.submit(
+            2, withFiles { ($0.dependencies, $0.constraints) = ([parent], ["card=big"]) })
+        cluster.pass(5)
+        try cluster.finish(FileCluster.task(1))
+        cluster.pass(10)
+        #expect(!cluster.hasStarted(2))
+        #expect(try reason(2, of: 2, in: cluster)?.contains("the task stays on x86_64") == true)
+    }
+
     @Test func `a step whose parents or programs differ has to choose`() throws {
         let cluster = try cluster()
         cluster.submit(1, withFiles { $0.askedArchitecture = .only(.arm64) })
@@ -142,7 +161,7 @@ import Testing
         }
         let steps = [
             withFiles { $0.dependencies = parents },
-            withFiles { ($0.dependencies, $0.programArchitecture) = ([parents[0]], .amd64) },
+            withFiles { ($0.dependencies, $0.programArchitecture) = ([parents[0]], .only(.amd64)) },
         ]
         for (number, var step) in zip(UInt64(3)..., steps) {
             let refusal = cluster.submit(number, step)?.refusal
@@ -192,7 +211,8 @@ import Testing
             if index == 1 { configuration.features = .release7 }
         }
         #expect(cluster.submit(1, withFiles())?.refusal == nil)
-        let refusal = cluster.submit(2, withFiles { $0.programArchitecture = .arm64 })?.refusal
+        let refusal = cluster.submit(2, withFiles { $0.programArchitecture = .only(.arm64) })?
+            .refusal
         #expect(refusal?.message.contains("can't run tasks on aarch64") == true)
         let name = try #require(ImageName("tools:1"))
         let naming = NodeRequest.nameImage(

@@ -17,7 +17,7 @@ import Testing
 
     @Test(arguments: [
         (NodeMutation.ignoresSystemFiles, "although it lacks"), (.ignoresMissingData, "too early"),
-        (.ignoresArchitecture, " for x86_64"),
+        (.ignoresArchitecture, " for x86_64"), (.movesUnsearchedFiles, "programs are for aarch64"),
     ])
     func `a broken rule is noticed within fifty seeds`(mutation: NodeMutation, message: String) {
         var violation: Violation?

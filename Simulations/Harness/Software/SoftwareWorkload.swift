@@ -22,6 +22,8 @@ struct SoftwareWorkload {
     private(set) var foreigner: Int?
     /// The architecture on which each task first had a container.
     var architectures: [TaskID: String] = [:]
+    /// The tasks that were submitted to a node that knew of only one architecture.
+    var unboundTasks: Set<TaskID> = []
     /// The system files that each machine still lacks, by machine index.
     private var lacking: [Int: [String]] = [:]
     /// The earliest time at which a daemon may be granted a task, if the daemon lacked the task's
@@ -72,11 +74,11 @@ struct SoftwareWorkload {
         spec.files = spec.files ?? TaskFiles(inputs: nil)
     }
 
-    /// Lets some tasks come from a machine like the foreigner.
+    /// Lets some tasks come from a machine like the foreigner, and some have searched uploads.
     mutating func equipSubmitter(of spec: inout TaskSpec) {
-        if foreigner != nil {
-            spec.localArchitecture = random.happens(Self.taskShare) ? .arm64 : .amd64
-        }
+        guard foreigner != nil else { return }
+        spec.localArchitecture = random.happens(Self.taskShare) ? .arm64 : .amd64
+        if random.happens(0.5) { spec.programArchitecture = .any }
     }
 
     /// Installs system files that a machine lacks: occasionally one file if `duringFaults`,

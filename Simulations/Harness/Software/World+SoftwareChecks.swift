@@ -23,26 +23,6 @@ extension World {
         }
     }
 
-    /// Checks that all containers of a task with files, an image or ranks have one architecture.
-    func checkArchitecture(of job: Job, _ id: ContainerID, on machine: Machine) {
-        guard let own = software.architecture(of: machine.index),
-            job.spec.files != nil || job.spec.rootfs != .host || job.spec.ranks != nil
-        else { return }
-        // Images are built for the usual architecture.
-        let first = job.spec.rootfs.imageName == nil ? own : SoftwareWorkload.architecture
-        let earlier = software.architectures[job.id] ?? first
-        software.architectures[job.id] = earlier
-        guard earlier != own else { return }
-        checker.fail(
-            "\(machine.name) created \(id) on \(own), and its programs are for \(earlier)", at: now)
-    }
-
-    /// Whether a task was placed on the architecture of a machine that stays down.
-    func awaitsForeigner(_ job: Job) -> Bool {
-        software.foreigner.map(absentees.contains) == true
-            && machines.contains { $0.node?.record(of: job.id)?.spec.architecture == .arm64 }
-    }
-
     /// Answers the core's query for system files from the machine's current state.
     func checkSystemFiles(_ files: [String], on machine: Machine) {
         let missing = software.missing(files, on: machine.index)

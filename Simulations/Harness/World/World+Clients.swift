@@ -20,6 +20,7 @@ extension World {
             noteSubmission(id, of: spec, as: task, at: machine)
             noteDependent(id, spec, as: task, at: machine)
             noteLimit(on: id, spec, as: task, at: machine)
+            noteArchitectures(for: task, at: machine)
         case .schedule(.add(let spec, let task, _, _)):
             noteSubmission(id, of: spec, as: task, at: machine)
         case .cancelMatching(let filter, let submitter, _):

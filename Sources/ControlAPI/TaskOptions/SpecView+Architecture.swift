@@ -8,19 +8,18 @@ extension SpecView {
             type: .choice(ArchitectureChoice.names),
             help: "CPU architecture of the task's nodes: x86_64 (or amd64), aarch64 (or arm64), or "
                 + "any (default: that of its image or programs; for other tasks with files, "
-                + "volumes or several nodes, that of your machine if such a node can run them)."
+                + "volumes or several nodes, usually that of your machine)."
         ).retriable,
         TaskOption(
-            "local_arch", nil, view: \.localArch, spec: \.localArchitecture, type: architecture,
-            help: "The architecture of the submitter's machine (default: x86_64). With it, a task "
-                + "whose inputs have no programs may go to the other, if only that can run it."),
+            "local_arch", nil, view: \.localArch, spec: \.localArchitecture,
+            type: .choice(Architecture.allCases.map { ("\($0)", $0) }),
+            help: "The architecture of the submitter's machine (default: x86_64)."),
         TaskOption(
             "local_programs", nil, view: \.localPrograms, spec: \.programArchitecture,
-            type: architecture,
-            help: "The architecture of the ELF files among the inputs. Without arch, the task runs "
-                + "only there, if the cluster has such a node."),
+            type: .choice(ArchitectureChoice.names),
+            help:
+                "The architecture of the ELF files among the uploads. Without arch, the task runs "
+                + "only there, if the cluster has such a node. With any, the uploads do not keep it "
+                + "from the only nodes that can run it."),
     ]
-
-    private static let architecture = OptionType<String, Architecture>.choice(
-        Architecture.allCases.map { ("\($0)", $0) })
 }

@@ -52,7 +52,7 @@ package struct SpecView: Hashable, Sendable {
     package var arch: String?
     /// The architecture of the submitter's machine.
     package var localArch: String?
-    /// The architecture of the ELF files among the inputs.
+    /// The architecture of the ELF files among the uploads, or `any` if they run on both.
     package var localPrograms: String?
     /// The task's inputs in `/work`, and which outputs are kept.
     package var files: FilesView?

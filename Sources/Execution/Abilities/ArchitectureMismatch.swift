@@ -24,7 +24,7 @@ package struct ArchitectureMismatch: Hashable, Sendable {
                 .image(image)
             } else if spec.askedArchitecture?.architecture != nil {
                 .option
-            } else if spec.programArchitecture?.description == wanted {
+            } else if spec.programArchitecture?.architecture?.description == wanted {
                 .programs
             } else {
                 spec.spansNodes ? .ranks : .files

@@ -10,6 +10,12 @@ package struct ProgramSurvey: Sendable {
         package let architecture: Architecture
     }
 
+    /// The extensions of archives and packages, which may hold programs and are not searched.
+    private static let archiveExtensions: Set<Substring> = [
+        "tar", "tgz", "tbz2", "txz", "zip", "7z", "deb", "rpm", "conda", "sif",
+    ]
+
+    private var hasArchive = false
     private var named: [[Architecture: TreePath]]
     private var all: [Architecture: [TreePath]] = [:]
 
@@ -18,23 +24,33 @@ package struct ProgramSurvey: Sendable {
     /// One of the files; `nil` unless all have one architecture.
     package var typicalProgram: Program? { Self.only(all.compactMapValues(\.last)) }
 
-    /// Opens the executable files, libraries and object files in `sources`.
+    /// Opens the named and executable files, libraries and object files in `sources`.
     ///
     /// `names` are sets of file names, the likeliest to be run first.
     package init(of sources: [PackSource], names: [Set<String>]) throws {
         named = names.map { _ in [:] }
         try SelectedWalk(sources, options: PackOptions()).run { item in
-            guard item.status.kind == .file,
-                let found = Architecture(
-                    ofFile: item.path.name, mode: item.status.mode,
-                    open: { item.folder.openFile(item.name, follows: item.follows) })
-            else { return }
-            all[found, default: []].append(item.path)
+            guard item.status.kind == .file else { return }
             let name = String(decoding: item.path.name, as: UTF8.self)
-            if let rank = names.firstIndex(where: { $0.contains(name) }) {
-                named[rank][found] = item.path
+            if name.split(separator: ".").dropFirst().contains(
+                where: Self.archiveExtensions.contains)
+            {
+                hasArchive = true
             }
+            let rank = names.firstIndex { $0.contains(name) }
+            // A script may run `chmod +x` on a file that it names.
+            let found = Architecture(
+                ofFile: item.path.name, mode: rank == nil ? item.status.mode : 0o111,
+                open: { item.folder.openFile(item.name, follows: item.follows) })
+            guard let found else { return }
+            all[found, default: []].append(item.path)
+            if let rank { named[rank][found] = item.path }
         }
+    }
+
+    /// Whether files that serve on `own` are known to serve on `target` too.
+    package func isPortable(from own: Architecture, to target: Architecture) -> Bool {
+        !hasArchive && misfits(for: own, on: target).isEmpty
     }
 
     /// The files for `architecture`; a named one stands for all.

@@ -72,10 +72,10 @@ package struct TaskSpec: Hashable, Sendable {
     package var software: TaskSoftware?
     /// The architecture that the user asked for.
     package var askedArchitecture: ArchitectureChoice?
-    /// The submitter's architecture; `nil` for x86-64, if the inputs were not searched for programs.
+    /// The submitter's architecture; `nil` for x86-64.
     package var localArchitecture: Architecture?
-    /// The architecture of the ELF files among the inputs, if the client has looked for them.
-    package var programArchitecture: Architecture?
+    /// What the programs among the uploads need; `nil` if the client could not tell.
+    package var programArchitecture: ArchitectureChoice?
     /// The architecture that the submitting node chose, unless that is x86-64; see
     /// `requiredArchitecture`.
     package var architecture: Architecture?

@@ -241,7 +241,7 @@ extension Dispatcher {
         spec.dataHolders = dataHolders(of: spec, context)
         let submission = try Submission(
             spec, as: task, ack: ack, context.table, context.content.images.catalog,
-            context.membership.members, context.features)
+            context.membership.members, context.features, mutation)
         if !submission.isRepeat,
             let refusal = arrays.refusal(of: spec) ?? ledger.refusal(of: spec, arrays)
         {

@@ -20,7 +20,8 @@ struct Submission: Sendable {
     /// Validates a spec, which may be a resubmission of a known task with the same ID.
     init(
         _ requested: TaskSpec, as task: TaskID, ack: AckLevel, _ table: TaskTable,
-        _ catalog: ImageCatalog, _ members: [MemberInfo], _ features: FeatureGate
+        _ catalog: ImageCatalog, _ members: [MemberInfo], _ features: FeatureGate,
+        _ mutation: NodeMutation?
     ) throws(Refusal) {
         let known = table.record(task)?.submittedSpec
         if known == nil, let refusal = features.refusal(of: requested.requiredFeatures) {
@@ -52,7 +53,7 @@ struct Submission: Sendable {
         if let known {
             resolved.architecture = known.architecture
         } else {
-            try resolved.chooseArchitecture(catalog, table, members)
+            try resolved.chooseArchitecture(catalog, table, members, mutation)
             if let kind = resolved.architecture,
                 let refusal = features.refusal(of: .release8, to: "run tasks on \(kind)")
             {

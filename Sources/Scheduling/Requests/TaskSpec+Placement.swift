@@ -9,10 +9,11 @@ extension TaskSpec {
     /// Sets `architecture` for a new task whose image is resolved.
     ///
     /// What the task brings decides first. Otherwise it stays with its parents or its submitter,
-    /// unless only nodes of another architecture could ever run it, and any inputs were searched.
+    /// unless only nodes of another architecture could ever run it, and it `isPortable`.
     /// A node that is busy, drained or down counts, so that the choice does not depend on the moment.
     mutating func chooseArchitecture(
-        _ catalog: ImageCatalog, _ table: TaskTable, _ members: [MemberInfo]
+        _ catalog: ImageCatalog, _ table: TaskTable, _ members: [MemberInfo],
+        _ mutation: NodeMutation?
     ) throws(Refusal) {
         let asked = askedArchitecture?.architecture
         if let (built, subject, remedy) = fixedArchitecture(catalog) {
@@ -34,7 +35,7 @@ extension TaskSpec {
         let parents = dependencies.filter { $0.upload != nil }.compactMap {
             table.record($0.parent)?.spec.requiredArchitecture.flatMap { Architecture($0) }
         }
-        let built = offered.filter { $0 == programArchitecture }
+        let built = offered.filter { $0 == programArchitecture?.architecture }
         guard offered.filter((parents + built).contains).count < 2 else {
             throw Refusal(
                 .invalid,
@@ -44,10 +45,19 @@ extension TaskSpec {
         }
         if let built = built.first { return settle(on: built) }
         let wishes = (parents + [localArchitecture ?? .amd64] + offered).filter(offered.contains)
-        // A client that names no architecture has not searched its files for programs.
-        let mayMove = offered.count > 1 && (files?.inputs == nil || localArchitecture != nil)
+        let mayMove = offered.count > 1 && (isPortable || mutation.isOn(.movesUnsearchedFiles))
         let fitting = mayMove ? wishes.first { fits($0, members) } : nil
         settle(on: fitting ?? wishes.first ?? localArchitecture ?? .amd64)
+    }
+
+    /// Whether the task is known to bring no program that only its submitter's architecture runs.
+    ///
+    /// Nobody searches data sets, volumes, a node's root file systems or the results of parents.
+    private var isPortable: Bool {
+        if askedArchitecture == .any { return true }
+        return data.isEmpty && volumes.isEmpty && rootfs == .host
+            && dependencies.allSatisfy { $0.upload == nil }
+            && (programArchitecture == .any || files?.inputs == nil && software == nil)
     }
 
     private mutating func settle(on chosen: Architecture) {

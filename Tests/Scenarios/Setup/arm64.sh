@@ -73,6 +73,23 @@ names_files_of_the_other_kind() {
     in_project rm -r .venv
 }
 
+# A constraint stands for a GPU that only gpu3 has.
+keeps_unsearched_files_at_home() {
+    local there=(in_project client run --constraint @node=gpu3)
+    says 0 'runs on aarch64, since the x86_64 nodes cannot' "${there[@]}" uname -m
+    laptop install -D /usr/bin/uname set/tool
+    client data put tools set
+    says 0 'stays on x86_64' "${there[@]}" -d --name waits --data tools:set set/tool
+    says 0 'gpu3 .*architecture aarch64, and the task stays on x86_64' client why waits
+    says 0 'submit the task with --arch any' client why waits
+    client cancel waits
+    prints aarch64 "${there[@]}" --arch any --data tools:set sh -c 'test -f set/tool && uname -m'
+    in_project tar -czf tool.tar.gz -C ../set tool
+    says 0 'stays on x86_64' "${there[@]}" -d --name unpacks sh -c 'tar -xf tool.tar.gz && ./tool'
+    client cancel unpacks
+    in_project rm tool.tar.gz
+}
+
 passes_a_program_to_the_next_step() {
     in_project client run -d --name compile --arch arm64 gcc -o step main.c
     prints built in_project client run --after compile ./step
@@ -131,6 +148,7 @@ try_mixed_cluster() {
     check "containers run on both architectures" runs_containers
     check "a project's programs run where they can" builds_and_runs_a_program
     check "files of the other architecture are named" names_files_of_the_other_kind
+    check "files that nobody has searched stay on their architecture" keeps_unsearched_files_at_home
     check "a step runs what its parent has built" passes_a_program_to_the_next_step
     check "a checkpoint moves from arm64 to x86-64" resumes_a_checkpoint
     check "an image runs on its architecture" runs_an_image

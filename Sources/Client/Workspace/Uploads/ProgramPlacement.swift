@@ -38,9 +38,7 @@ struct ProgramPlacement: Sendable {
         // A step that takes files follows its parents, unless it names a program.
         let program = inputs.namedProgram ?? (Self.takesFiles(spec) ? nil : inputs.typicalProgram)
         if offered.count > 1 {
-            (spec.localArch, spec.localPrograms) = (
-                "\(Architecture.current)", program?.architecture.description
-            )
+            spec.localPrograms = program?.architecture.description ?? (isPortable ? "any" : nil)
         }
         if let fixed = spec.software?.architecture { return notice(about: spec, boundTo: fixed) }
         guard let program, spec.image == nil else { return nil }
@@ -74,6 +72,12 @@ struct ProgramPlacement: Sendable {
             return CompiledFiles(paths, for: target.other)
                 .warning(onTaskThat: "\(chosen == nil ? "may run" : "runs") on \(target)")
         }.first
+    }
+
+    private var isPortable: Bool {
+        [inputs, installed].compactMap { $0 }.allSatisfy {
+            $0.isPortable(from: .current, to: Architecture.current.other)
+        }
     }
 
     private static func takesFiles(_ spec: SpecView) -> Bool {

@@ -47,18 +47,17 @@ struct Receipt: Sendable {
     private static func detour(of spec: TaskSpec, _ offered: [Architecture]) -> String? {
         let own = spec.localArchitecture ?? .amd64
         guard offered.count > 1, let chosen = spec.requiredArchitecture, chosen != "\(own)",
-            spec.askedArchitecture == nil, spec.programArchitecture == nil,
+            spec.askedArchitecture == nil, spec.programArchitecture?.architecture == nil,
             spec.software?.architecture == nil, spec.rootfs.imageName == nil,
             spec.dependencies.allSatisfy({ $0.upload == nil })
         else { return nil }
-        let hasUnsearched = !spec.data.isEmpty || !spec.volumes.isEmpty
         return "the task runs on \(chosen), since the \(own) nodes cannot run it"
-            + (hasUnsearched ? "; a program in a data set or a volume must be built for that" : "")
     }
 
     /// Says that a retry leaves the architecture of its programs; for a new task, the client does.
     private static func misfit(ofRetry spec: TaskSpec) -> String? {
-        guard !spec.replaced.isEmpty || !spec.retried.isEmpty, let built = spec.programArchitecture,
+        guard !spec.replaced.isEmpty || !spec.retried.isEmpty,
+            let built = spec.programArchitecture?.architecture,
             let chosen = spec.requiredArchitecture, chosen != "\(built)"
         else { return nil }
         return "the task's files hold programs for \(built), and it runs on \(chosen)"
