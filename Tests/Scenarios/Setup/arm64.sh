@@ -65,7 +65,7 @@ names_files_of_the_other_kind() {
     says 0 'x86-tool is built for x86_64, and the task runs on aarch64' in_project client exec dev true
     says 0 'synced is built for aarch64, and this machine' in_project client exec dev cp /usr/bin/uname synced
     client cancel dev
-    in_project rm synced
+    in_project rm synced x86-tool
     says 0 aarch64 client slurm sinfo -o %f
     in_project python3 -m venv --without-pip .venv
     says 127 'your environment does not run on aarch64' \
@@ -79,9 +79,8 @@ keeps_unsearched_files_at_home() {
     says 0 'runs on aarch64, since the x86_64 nodes cannot' "${there[@]}" uname -m
     laptop install -D /usr/bin/uname set/tool
     client data put tools set
-    says 0 'stays on x86_64' "${there[@]}" -d --name waits --data tools:set set/tool
+    says 0 'stays on x86_64.* with --arch any' "${there[@]}" -d --name waits --data tools:set set/tool
     says 0 'gpu3 .*architecture aarch64, and the task stays on x86_64' client why waits
-    says 0 'submit the task with --arch any' client why waits
     client cancel waits
     prints aarch64 "${there[@]}" --arch any --data tools:set sh -c 'test -f set/tool && uname -m'
     in_project tar -czf tool.tar.gz -C ../set tool
@@ -93,7 +92,7 @@ keeps_unsearched_files_at_home() {
 passes_a_program_to_the_next_step() {
     in_project client run -d --name compile --arch arm64 gcc -o step main.c
     prints built in_project client run --after compile ./step
-    in_project rm -f step x86-tool
+    in_project rm -f step
 }
 
 resumes_a_checkpoint() {
