@@ -130,9 +130,8 @@ import Testing
         #expect(result.output == names + "\n", "\(result)")
     }
 
-    @Test(arguments: ["test", "test-core"])
-    func `an unknown target is refused with the known ones`(script: String) async throws {
-        let result = try await run(#""$root/Scripts/\#(script)" Lok --filter x"#)
+    @Test func `an unknown target is refused with the known ones`() async throws {
+        let result = try await run(#""$root/Scripts/test" Lok --filter x"#)
         #expect(result.code == 1 && result.errors.contains("no test target 'Lok'"), "\(result)")
         #expect(result.errors.contains(" Lock ") && result.errors.contains(" Workspace"))
     }

@@ -52,16 +52,6 @@ import Testing
         #expect(result.errors.contains("there is no trial 'z'; choose from: a"))
     }
 
-    @Test func `the earlier name of a trial runs it, once`() async throws {
-        let result = try await run(
-            """
-            add a true
-            ln -s a Scripts/trials/old
-            for names in '' old 'old a'; do Scripts/trial --from . $names >output && table; done
-            """)
-        #expect(result.output == "a passed\na passed\na passed\n", "\(result)")
-    }
-
     @Test func `a trial that takes too long fails`() async throws {
         let result = try await run(
             """

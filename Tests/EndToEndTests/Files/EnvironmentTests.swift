@@ -2,8 +2,8 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Installed environments that are uploaded with a task; `Scripts/trials/environment` tries real
-/// packages.
+/// Installed environments that are uploaded with a task; `Scripts/trials/published-projects` tries
+/// real packages.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct EnvironmentTests {
     private static let project = #"""
