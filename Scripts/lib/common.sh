@@ -38,7 +38,7 @@ run_tests() {
     env --default-signal "$1/magpiePackageTests.xctest" --testing-library swift-testing "${@:2}"
 }
 
-# phase NAME COMMAND: runs one step of a long script, and prints how long it took. A failure ends the script.
+# phase NAME COMMAND: runs one step of a long script, and prints its time and CPU time. A failure ends the script.
 phase() {
     try_phase "$@"
     return "$phase_status"
@@ -48,15 +48,28 @@ phase() {
 #
 # Do not call this as a condition, or before || or &&: bash would then ignore `set -e` inside COMMAND.
 try_phase() {
-    local began=$SECONDS line
+    local began=$SECONDS line cpu_file
     echo "== $1"
     phase_status=0
-    "${@:2}" &
+    cpu_file=$(mktemp)
+    note_cpu_seconds "$cpu_file" "${@:2}" &
     wait $! || phase_status=$?
-    printf -v line '%3d min %02d s  %s' $(((SECONDS - began) / 60)) $(((SECONDS - began) % 60)) "$1"
+    printf -v line '%3d min %02d s %5d s of CPU  %s' $(((SECONDS - began) / 60)) $(((SECONDS - began) % 60)) \
+        "$(<"$cpu_file")" "$1"
+    rm -f "$cpu_file"
     [ "$phase_status" -eq 0 ] || line+=": FAILED with exit code $phase_status"
     echo "== $line"
     [ -z "${MAGPIE_PHASE_TIMES:-}" ] || echo "$line" >>"$MAGPIE_PHASE_TIMES"
+}
+
+# note_cpu_seconds FILE COMMAND: writes the CPU time of COMMAND and its children to FILE. Run it in a new subshell.
+note_cpu_seconds() {
+    local status=0 fields
+    "${@:2}" &
+    wait $! || status=$?
+    read -ra fields <"/proc/$BASHPID/stat"
+    echo $(((fields[15] + fields[16]) / $(getconf CLK_TCK))) >"$1"
+    return "$status"
 }
 
 # try_tests NAME COMMAND: a phase of tests. MAGPIE_PHASE_TIMES also remembers which of them have failed.
@@ -97,7 +110,7 @@ failed_tests() {
 # Lists the tests and phases that have failed, and fails if there are any.
 list_failed_phases() {
     local failed
-    failed=$(sed -n 's/^ *[0-9]* min [0-9]* s\(.*: FAILED with exit code\)/\1/p' "$MAGPIE_PHASE_TIMES") || return
+    failed=$(sed -n 's/^ *[0-9]* min [0-9]* s *[0-9]* s of CPU\(.*: FAILED with exit code\)/\1/p' "$MAGPIE_PHASE_TIMES") || return
     [ -n "$failed" ] || return 0
     awk 'sub(/^> /, "  ") { if (!count++) print "== failed tests"; print }' "$MAGPIE_PHASE_TIMES"
     printf '== failed phases\n%s\n' "$failed"

@@ -2,6 +2,7 @@ import Foundation
 import Glibc
 import Subprocess
 import SystemPackage
+import TestSupport
 
 struct ProgramResult: Sendable {
     let code: Int32
@@ -42,6 +43,7 @@ enum Program {
             arguments: Arguments(arguments),
             environment: .inherit.updating(overrides.mapValues { Optional($0) }),
             output: .string(limit: outputSizeBytesMax), error: .string(limit: outputSizeBytesMax))
+        SuiteTimes.countEndedProgram()
         return ProgramResult(
             code: result.terminationStatus.shellCode, output: result.standardOutput,
             errors: result.standardError)

@@ -61,6 +61,7 @@ actor TestNode {
             logPath, .writeOnly, options: [.create, .append], permissions: .ownerReadWrite)
         let run = Task {
             defer {
+                SuiteTimes.countEndedProgram()
                 let said = (try? String(contentsOfFile: logPath.string, encoding: .utf8)) ?? ""
                 announce.finish(
                     throwing: NeverHappened(description: "daemon ended early: \(said.suffix(500))"))

@@ -36,7 +36,7 @@ package struct CoreShare: TestTrait, SuiteTrait, TestScoping {
         await Self.slots.take(share, for: "\(test.id)")
         defer { Task.detached { await Self.slots.give(share) } }
         try await ParallelizationTrait.serialized.provideScope(for: test, testCase: nil) {
-            try await KeptLogs.ifFailing(test, function)
+            try await SuiteTimes.count(test) { try await KeptLogs.ifFailing(test, function) }
         }
     }
 
