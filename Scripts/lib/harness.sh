@@ -7,10 +7,10 @@ source "$root/Scripts/lib/targets.sh"
 
 # The releases that later versions must stay compatible with, oldest first, and their commits.
 # shellcheck disable=SC2034
-releases=(0.1.0 0.2.0 0.3.0 0.4.0 0.5.0 0.6.0 0.7.0)
+releases=(0.1.0 0.2.0 0.3.0 0.4.0 0.5.0 0.6.0 0.7.0 0.8.0)
 declare -A release_commits=(
     [0.1.0]=a8f379f [0.2.0]=d7adfa5c [0.3.0]=ee637550 [0.4.0]=76cde5d3 [0.5.0]=4368970e [0.6.0]=9385f7a1
-    [0.7.0]=e226df70
+    [0.7.0]=e226df70 [0.8.0]=43c2fa33
 )
 
 forget_own_cluster

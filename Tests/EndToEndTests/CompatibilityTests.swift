@@ -9,7 +9,12 @@ import Testing
 /// programs.
 @Suite(.needsCore, .serialized, .needs("jq"), .needs("python3"), .timeLimit(.minutes(30)))
 struct CompatibilityTests {
-    private static let releases = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0"]
+    private static let releases = [
+        "0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0",
+    ]
+    /// The releases whose state this run opens; only the slow tests open those in between.
+    private static let opened =
+        runsSlowTests ? releases : [releases[0], releases[releases.count - 1]]
 
     #if arch(x86_64)
         private static let isX86 = true
@@ -18,7 +23,7 @@ struct CompatibilityTests {
     #endif
 
     @Test(
-        .needsContainers, .enabled(if: isX86, "the stored node needs x86-64"), arguments: releases)
+        .needsContainers, .enabled(if: isX86, "the stored node needs x86-64"), arguments: opened)
     func `a node's state from a release opens whole, and its work goes on`(release: String)
         async throws
     {
