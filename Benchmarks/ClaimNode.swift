@@ -248,7 +248,8 @@ final class ClaimNode: @unchecked Sendable {
         case .joinUnreachable: joined?.fail(BenchFailure("the seed does not answer"))
         case .dropped, .duplicateRefused, .refusedAsDuplicate, .left, .ringChanged, .ownEviction,
             .keyRotated,
-            .superseded, .piggybackReceived, .olderJoinerRefused, .remoteJoinerRefused:
+            .superseded, .piggybackReceived, .olderJoinerRefused, .olderNodeRefused,
+            .remoteJoinerRefused:
             break
         }
     }

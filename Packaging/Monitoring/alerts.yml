@@ -74,7 +74,7 @@ groups:
 
       - alert: MagpieNodeUnhealthy
         expr: >-
-          magpie_health_finding{code=~"no_lease|lock_stalled|disk_failing|runtime_failing|memory_low|blob_store_full|vote_lost|clock_skew|not_member|address_lost|port_closed|udp_closed|rank_ports_closed|mount_missing|gpu_lost|gpu_driver_failing|gpu_spec_outdated"} == 1
+          magpie_health_finding{code=~"no_lease|lock_stalled|disk_failing|runtime_failing|memory_low|blob_store_full|vote_lost|clock_skew|not_member|node_too_old|address_lost|port_closed|udp_closed|rank_ports_closed|mount_missing|gpu_lost|gpu_driver_failing|gpu_spec_outdated"} == 1
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -97,9 +97,12 @@ extension Refusal {
                     + "members included; start a new cluster (Docs/Internals/Membership.md)")
         case .olderVersion:
             self.init(
+                .conflict, "this node is more than one release behind the cluster; upgrade it")
+        case .olderSponsor:
+            self.init(
                 .conflict,
-                "the cluster has tasks or data sets that this version does not support; upgrade this node"
-            )
+                "the cluster is more than one release behind this node, which it lists as dead "
+                    + "for now; \(Membership.upgradeRemedy), and join again")
         case .loopbackMember:
             self.init(
                 .conflict,

@@ -11,6 +11,8 @@ package struct QuorumLoss: CustomStringConvertible {
     /// The names of the nodes that are reachable but can no longer vote, and so contribute to the
     /// quorum loss.
     private var voteless: [String] = []
+    /// Whether an unreachable voter runs, and is refused for its release.
+    private let isVoterTooOld: Bool
 
     /// Detects a quorum loss; `nil` while a majority is reachable, or no voter is known.
     package init?(_ lock: borrowing LockNode, _ membership: borrowing Membership) {
@@ -18,6 +20,7 @@ package struct QuorumLoss: CustomStringConvertible {
         let missing = voters.filter { $0 != membership.id && !membership.isReachable($0) }
         total = voters.count
         guard total > 0, total - missing.count <= total / 2 else { return nil }
+        isVoterTooOld = membership.refusedMembers.contains { missing.contains($0.id) }
         unreachable = missing.map { membership.displayName(of: $0) }.sorted()
     }
 
@@ -47,6 +50,7 @@ package struct QuorumLoss: CustomStringConvertible {
             voters.isEmpty
             ? lock.isPermanentNonVoter || !missing.isEmpty : ableCount <= voters.count / 2
         guard isLost else { return nil }
+        isVoterTooOld = membership.refusedMembers.contains { missing.contains($0.id) }
         total = voters.count
         unreachable = missing.map { membership.displayName(of: $0) }.sorted()
         voteless = lost.map(\.name).sorted()
@@ -58,7 +62,8 @@ package struct QuorumLoss: CustomStringConvertible {
         if total == 0 {
             causes.append("no voter answers")
         } else if !unreachable.isEmpty {
-            causes.append("\(unreachable.count) of \(total) voters unreachable")
+            let state = isVoterTooOld ? "unreachable or too old" : "unreachable"
+            causes.append("\(unreachable.count) of \(total) voters \(state)")
         }
         if !voteless.isEmpty { causes.append("\(NameList(voteless).nodes) can no longer vote") }
         return "waiting for lock quorum (\(causes.joined(separator: "; ")))"
@@ -69,6 +74,7 @@ package struct QuorumLoss: CustomStringConvertible {
     /// Forcing a quorum while the voters run elsewhere makes two clusters. A node without a vote
     /// may force a quorum only if all other daemons are stopped.
     package var remedy: String {
+        guard !isVoterTooOld else { return Membership.upgradeRemedy }
         let place =
             voteless.isEmpty
             ? "a surviving node"

@@ -22,6 +22,15 @@ package struct RecoverOperation: Sendable {
             throw Refusal(
                 .conflict, "this node is already recovering the lock, or is shutting down")
         }
+        // The poll cannot reach refused nodes, which may have a majority of their own.
+        let refused = membership.refusedMembers.map(\.name).sorted()
+        guard refused.isEmpty else {
+            throw Refusal(
+                .conflict,
+                "the lock may still work on \(NameList(refused).nodes), whose release this node "
+                    + "refuses; \(Membership.upgradeRemedy), or restart this daemon if they are lost"
+            )
+        }
         if let obstacle = lock.recoveryRefusal(at: now) {
             throw Refusal(.conflict, describe(obstacle, membership, lock, at: now))
         }

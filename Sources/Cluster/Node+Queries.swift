@@ -60,9 +60,6 @@ extension Node {
     /// The architectures of the nodes that run tasks.
     package var architectures: [Architecture] { Architecture.offered(by: membership.members) }
 
-    /// Whether every member supports a feature level.
-    package func isOpen(_ level: FeatureLevel) -> Bool { content.features.isOpen(level) }
-
     /// Whether all of this node's programs have ended, and their results are stored and copied.
     package var hasSavedAll: Bool { executor.supervisor.isAllSaved }
 
@@ -71,9 +68,6 @@ extension Node {
 
     /// By how much steal delays are multiplied, because the lock is slow; usually 1.
     package var stealFactor: Int { lock.stealFactor }
-
-    /// Why the cluster rejects tasks that need a feature level; `nil` if it accepts them.
-    package func refusal(of level: FeatureLevel) -> Refusal? { content.features.refusal(of: level) }
 
     // MARK: Tasks
 
@@ -238,9 +232,6 @@ extension Node {
 
     /// The cluster's data sets, as far as this node knows.
     package var dataSets: DataCatalog { content.data.catalog }
-
-    /// Why the cluster cannot store data sets; `nil` if it can.
-    package var refusalOfData: Refusal? { content.features.refusalOfData }
 
     /// Whether a tree is a retained version of a data set, and so readable by all users.
     package func isDataSet(_ tree: BlobDigest) -> Bool {

@@ -19,7 +19,7 @@ extension Node {
     /// Checks the cluster's health as this node sees it.
     package func health(at now: Instant) -> ClusterHealth {
         let checks = HealthChecks(
-            configuration, membership, lock, table, content.features, dispatcher.scheduler, clock,
+            configuration, membership, lock, table, dispatcher.scheduler, clock,
             takesWork: lifecycle.takesWork, ownTroubles: troubles(at: now), at: now)
         return ClusterHealth(checks)
     }

@@ -84,7 +84,6 @@ package struct Node: Sendable {
         queryCounter = QueryCounter(using: &random)
         content = ContentService(
             images, DataReplica(node: id, restored: boot.image, seed: boot.seed),
-            FeatureGate(level: configuration.features, restored: boot.image),
             configuration.profile, mutation: configuration.mutation, table, counter: queryCounter)
         executor = Executor(
             inheriting: boot.containers,
@@ -108,9 +107,7 @@ package struct Node: Sendable {
         self.random = random
         // Only index the data sets; no tree is known to be stored yet, so no action is needed.
         _ = content.pinData(wall: wallTime, at: now)
-        // A node at a new address serves requests while it checks for its previous daemon.
-        _ = content.features.update(membership, reachable: [])
-        adoptLimits()
+        dispatcher.adoptLimits(replica.table)
         let ring = CandidateRing(of: id, among: membership.reachablePeers)
         perform(dispatcher.gate.start(table, ring, at: now))
     }
@@ -148,7 +145,7 @@ package struct Node: Sendable {
         if executor.requeues.isNews(roomIsWanted: roomIsWanted) { reviewRequeues() }
         if dispatcher.gate.hasCloses(at: now), !isSuspended {
             let closes = dispatcher.gate.dueCloses(
-                lock, replica.table, membership, dispatcher.arrays, content.features, at: now)
+                lock, replica.table, membership, dispatcher.arrays, at: now)
             perform(closes)
         }
         while content.folders.hasWork, isRunning, !isSuspended {
@@ -324,7 +321,7 @@ package struct Node: Sendable {
         let peers = membership.reachablePeers
         dispatcher.scheduler.peersChanged(peers)
         table(.peers(peers))
-        shareFeatures(peers)
+        sharePeers(peers)
         for container in executor.supervisor.beginAdoption() {
             let actions = executor.supervisor.adopt(container, executionContext, table, membership)
             perform(actions)

@@ -17,16 +17,16 @@ package struct ContentService: Sendable {
     package var folders: FolderKeeper
     /// Queries for the members' store usage.
     package var survey = StoreSurvey()
-    /// The feature levels that the members support.
-    package var features: FeatureGate
+    /// The reachable peers, in order of their IDs.
+    package private(set) var peers: [NodeID] = []
 
-    /// Restores the service from the catalogs, feature levels and task table on disk.
+    /// Restores the service from the catalogs and the task table on disk.
     package init(
-        _ images: ImageReplica, _ data: DataReplica, _ features: FeatureGate,
-        _ profile: TimingProfile, mutation: NodeMutation?, _ table: TaskTable, counter: QueryCounter
+        _ images: ImageReplica, _ data: DataReplica, _ profile: TimingProfile,
+        mutation: NodeMutation?, _ table: TaskTable, counter: QueryCounter
     ) {
         let timing = BlobTiming(profile: profile)
-        (self.images, self.data, self.features) = (images, data, features)
+        (self.images, self.data) = (images, data)
         trees = TreeService(
             node: table.node, timing: timing, mutation: mutation, table, counter: counter)
         snapshots = Snapshots(node: table.node, timing: timing)
@@ -65,7 +65,6 @@ package struct ContentService: Sendable {
         _ change: DataChange, for request: RequestID, wall: WallTime, at now: Instant
     ) throws(Refusal) -> [Action] {
         if case .put(let tree, _) = change.kind {
-            if let refusal = features.refusalOfData { throw refusal }
             guard trees.stored[tree.digest] != nil else { throw .noSuchTree }
         }
         return try data.change(change, for: request, wall: wall, at: now)
@@ -84,7 +83,7 @@ package struct ContentService: Sendable {
             trees.index[tree]?.isDataSet == true
         else { return trees.handle(command, at: now) }
         // Repair overlaps with the client's request during a long copy, so both ask the same peer.
-        let peer = Rendezvous.ranked(features.peers, for: membership.id).first {
+        let peer = Rendezvous.ranked(peers, for: membership.id).first {
             membership.member($0)?.metadata.drain == nil
         }
         return trees.handle(.copy(tree, for: owner, copies: copies, preferring: peer), at: now)
@@ -94,7 +93,7 @@ package struct ContentService: Sendable {
     package func likelyHolders(of tree: BlobDigest, from node: NodeID) -> [NodeID] {
         var holders = trees.stored[tree] == nil ? [] : [node, trees.repair.partner(of: tree)]
         if let origin = trees.index[tree]?.origin {
-            let others = (features.peers + [node]).filter { $0 != origin }
+            let others = (peers + [node]).filter { $0 != origin }
             holders += [origin, Rendezvous.ranked(others, for: origin).first]
         }
         return holders.compactMap { $0 }
@@ -113,22 +112,16 @@ package struct ContentService: Sendable {
         }
     }
 
-    /// Learns which peers are reachable, and which of them have `FeatureLevel.files`.
-    package mutating func peersChanged(_ peers: [NodeID], _ membership: Membership, at now: Instant)
-        -> [Action]
-    {
-        let news = features.update(membership, reachable: peers)
-        images.blobPeers = features.peers
-        images.ownerPeers = Set(features.peers(with: .schedules))
-        return trees.peersChanged(features.peers, at: now) + news
-            + data.peersChanged(features.peers(with: .release6), at: now)
+    /// Learns which peers are reachable.
+    package mutating func peersChanged(_ peers: [NodeID], at now: Instant) -> [Action] {
+        self.peers = peers
+        return trees.peersChanged(peers, at: now) + data.peersChanged(peers, at: now)
     }
 
     /// The command to copy a tree to other nodes; throws if too many copies are pending.
     package func copy(_ tree: BlobDigest, for owner: TreeCopies.Owner, copies: Int) throws(Refusal)
         -> TreeService.Command
     {
-        if case .client = owner, let refusal = features.refusal(of: .files) { throw refusal }
         guard trees.stored[tree] != nil else { throw .noSuchTree }
         guard !trees.copies.isFull else {
             throw Refusal(.overloaded, "too many uploads are being copied; try again later")

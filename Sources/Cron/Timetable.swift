@@ -15,14 +15,6 @@ package struct Timetable: Sendable {
         self.repeatsAfter = repeatsAfter
     }
 
-    /// Whether a future clock change repeats a local time that the cron expression matches.
-    package func hasRepeatedMatch(after time: WallTime) -> Bool {
-        let now = zone.latestDue(at: time)
-        return zone.folds.contains {
-            $0.minutes.upperBound >= now && firstMatch(in: $0, repeatedAfter: time) != nil
-        }
-    }
-
     /// The first instant after `time` when a run is due.
     package func next(after time: WallTime) -> WallTime? {
         next(after: zone.latestDue(at: time), repeatedAfter: time).map { zone.instant(of: $0) }

@@ -14,7 +14,6 @@ package protocol ExecutionSettings: Sendable {
     var faults: [MachineFault] { get }
     var architecture: String? { get }
     var profile: TimingProfile { get }
-    var features: FeatureLevel { get }
     var mutation: NodeMutation? { get }
     var logCopies: Int { get }
     var volumesAllowed: [String] { get }

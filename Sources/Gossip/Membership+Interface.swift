@@ -53,11 +53,12 @@ extension Membership {
         table.forEach { body($0.id, $0.state, $0.stateSince, $0.metadata.labels) }
     }
 
-    /// The members that announce a lower feature level, in order of their IDs.
-    package func members(below level: FeatureLevel) -> [MemberInfo] {
-        var found: [MemberInfo] = []
-        table.forEach { if $0.metadata.features < level { found.append($0.info) } }
-        return found
+    /// The members that have made contact, and are refused because they are more than one release
+    /// behind; in order of their IDs.
+    package var refusedMembers: [MemberInfo] {
+        releases.refused.sorted().compactMap(member).filter {
+            $0.state != .left && $0.state != .evicted && releases.isTooOld($0.metadata.version)
+        }
     }
 
     /// What is known about one member.

@@ -20,6 +20,7 @@ package struct Membership: Sendable {
     var introducer: Introducer
     var duplicates: DuplicateDetector
     var arbiter = InstanceArbiter()
+    var releases: ReleaseFilter
 
     // Transport: packet authentication and encryption.
     var authenticator: PacketAuthenticator
@@ -35,8 +36,6 @@ package struct Membership: Sendable {
     var disseminator = Disseminator()
     var antiEntropy: AntiEntropy
 
-    /// The lowest feature level that this node requires of a joiner.
-    package var requiredFeatures = FeatureLevel.initial
     /// The machine's addresses, if only nodes on this machine may join.
     package var localIPs: [[UInt8]]?
 
@@ -69,6 +68,7 @@ package struct Membership: Sendable {
         identity = Identity(id: id, key: first, nextKey: next, scheme: scheme)
         introducer = Introducer(at: now)
         duplicates = DuplicateDetector(ownAddress: advertise, at: now)
+        releases = ReleaseFilter(ownVersion: metadata.version, mutation: configuration.mutation)
         authenticator = PacketAuthenticator(at: now)
         sealer = PacketSealer(scheme: scheme, at: now)
         local = LocalMember(alive: alive, metadata: metadata, at: now)
@@ -108,6 +108,7 @@ package struct Membership: Sendable {
             perform(detector.streamEnded(with: member, table: table, context: &context), emit: emit)
         case .send(let payload, let peer, let channel):
             if context.mutation.isOn(.starvesPayloads), !disseminator.isEmpty { break }
+            if releases.isTooOld(table.version(of: peer)) { break }
             let channel = datagrams.needsStream(to: peer, table: table) ? .stream : channel
             send(.application(payload[...]), to: peer, via: channel, emit: emit)
         case .join(let seeds, let token):

@@ -8,7 +8,7 @@ indirect enum LockMessage: Hashable, Sendable {
     /// To the leader: apply a client's operations.
     case request(LockRequest)
     /// From the leader: the results of a request, with retry delays. Empty `results` postpone the
-    /// request; earlier versions ignore such a reply and resend.
+    /// request.
     case reply(boot: BootID, sequence: UInt64, results: [LockResult], retryAfter: [Duration])
     /// The sender is not the leader; names the leader, if it knows one.
     case redirect(leader: NodeID?)
@@ -30,7 +30,7 @@ indirect enum LockMessage: Hashable, Sendable {
     case watermark(CommitWatermark)
     /// From a node that has just started: requests the receiver's commit watermark and log end.
     case askWatermark
-    /// A voter's last log position, committed or not. Earlier versions ignore it.
+    /// A voter's last log position, committed or not.
     case logEnd(RaftLogEnd)
     /// Asks for the receiver's consent to force a new quorum; carries a nonce and the sender's last
     /// log position.
@@ -38,8 +38,6 @@ indirect enum LockMessage: Hashable, Sendable {
     /// Answers a recovery poll with an objection, or `nil` for consent.
     case mayRecover(UInt64, LockRecoveryObjection?)
     /// From the leader: shorten this session's lease to `length`, and acknowledge that.
-    ///
-    /// Older releases ignore this message, as well as `leaseLimited` and `countdowns`.
     case limitLease(SessionID, length: Duration, nonce: UInt64)
     /// To the leader: the sender has shortened its lease as requested, both on disk and in its
     /// guard.
@@ -48,14 +46,10 @@ indirect enum LockMessage: Hashable, Sendable {
     /// unreachable holder's lease expires.
     case countdowns(LockCountdowns.Announcement)
     /// From the leader: these nodes are absent.
-    ///
-    /// Older releases ignore this message and the `recovered` message.
     case absences([Absences.Count])
     /// From the leader: no lease of an earlier generation is valid any more.
     case recovered
     /// From the leader: multiply steal delays by this factor, for one lease length.
-    ///
-    /// It is sent only if every member has `FeatureLevel.release8`.
     case stealFactor(Int)
     /// Wraps a message of any generation after the first; never nested.
     case ofGeneration(UInt32, LockMessage)

@@ -26,9 +26,6 @@ extension LockNode {
     /// By how much this node is to multiply its steal delays: 1, or up to 8 while the lock is slow.
     package var stealFactor: Int { pace.factor }
 
-    /// Says whether every member follows `stealFactor`; until then it is 1.
-    package mutating func allowStealFactor(_ isAllowed: Bool) { pace.allow(isAllowed) }
-
     // MARK: Voters
 
     /// The voters, sorted; taken from the leader's latest report if this node's log is outdated.

@@ -175,7 +175,7 @@ package struct AcquireRequest: Hashable, Sendable {
     /// The task's policy for when its holder is cut off; the lock treats `.pause` as `.wait`.
     package var onPartition: PartitionPolicy
     /// For a run that must not overlap others of its schedule, how many runs directly before it
-    /// are known to be closed; requires `FeatureLevel.release6`.
+    /// are known to be closed.
     package var closedRunCount: UInt64?
 
     package init(

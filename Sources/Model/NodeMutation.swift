@@ -184,8 +184,6 @@ package enum NodeMutation: String, MutationSwitch {
     case forgetsMissingVolumes
     /// Keeps its usual steal delays, although the lock's leader has lengthened them.
     case ignoresStealFactor
-    /// Lengthens its steal delays although older nodes cannot, so that those win every task.
-    case slowsBesideOlderNodes
     /// Starts a task although this node knows that it is held.
     case startsHeldTasks
     /// Reports an update of many tasks as done before it is on this node's disk.

@@ -32,6 +32,11 @@ package final class DurableStore: @unchecked Sendable {
     /// doubles both the writes and the file.
     package static let pageSizeBytes = 1_024
 
+    /// The size to which the write-ahead log shrinks after a large batch.
+    ///
+    /// SQLite restarts the log after 1,000 pages, so ordinary writes never truncate it.
+    package static let logSizeBytesMax = 8 << 20
+
     /// Called in order with the result of each batch of writes.
     package typealias Done = @Sendable (WriteQueue.Answer) -> Void
 
@@ -39,8 +44,10 @@ package final class DurableStore: @unchecked Sendable {
     ///
     /// `done` is called in order with the result of each batch of writes.
     ///
-    /// - Throws: `StartFailure` when the file is not a valid database, or can't be written.
+    /// - Throws: `StartFailure` when the file is not a valid database, has a newer format, or can't
+    ///   be written.
     package init(path: String, done: @escaping Done) throws {
+        try DurableStore.checkFormat(path: path)
         self.done = done
         var configuration = Configuration()
         var status = stat()
@@ -55,14 +62,15 @@ package final class DurableStore: @unchecked Sendable {
             }
             try database.execute(sql: "PRAGMA synchronous = NORMAL")
             try database.execute(sql: "PRAGMA journal_mode = WAL")
+            try database.execute(sql: "PRAGMA journal_size_limit = \(DurableStore.logSizeBytesMax)")
         }
         // The database holds tasks' environments: make it private, whatever the directory's mode.
         close(open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0o600))
         do {
             database = try DatabaseQueue(path: path, configuration: configuration)
             try database.writeWithoutTransaction { database in
-                // Create the table without fsync; committing its first row makes it durable too.
-                try database.execute(sql: "PRAGMA synchronous = OFF")
+                // Set a new file up without fsync; committing its first row makes it durable too.
+                try database.execute(sql: "PRAGMA synchronous = \(isNew ? "OFF" : "FULL")")
                 try database.execute(
                     sql: """
                         CREATE TABLE IF NOT EXISTS record (
@@ -70,6 +78,9 @@ package final class DurableStore: @unchecked Sendable {
                             checksum INTEGER NOT NULL, PRIMARY KEY (space, key)
                         ) WITHOUT ROWID
                         """)
+                if try DurableStore.format(of: database) < DurableStore.format {
+                    try database.execute(sql: "PRAGMA user_version = \(DurableStore.format)")
+                }
                 try database.execute(sql: "PRAGMA synchronous = FULL")
             }
         } catch {

@@ -1,4 +1,3 @@
-package import Content
 package import Messaging
 package import Model
 package import Table
@@ -16,7 +15,6 @@ package enum Action: TargetAction {
 /// What the notifier reads about the rest of the node at one instant.
 package struct NotifyContext {
     let table: TaskTable
-    let features: FeatureGate
     let ring: CandidateRing
     let nodeName: String
     /// Whether the node has a lease, and so is in touch with a quorum.
@@ -26,10 +24,10 @@ package struct NotifyContext {
 
     /// Describes the node at one instant.
     package init(
-        _ table: TaskTable, _ features: FeatureGate, _ ring: CandidateRing,
+        _ table: TaskTable, _ ring: CandidateRing,
         nodeName: String, hasLease: Bool, wall: WallTime, at now: Instant
     ) {
-        (self.table, self.features, self.ring) = (table, features, ring)
+        (self.table, self.ring) = (table, ring)
         (self.nodeName, self.hasLease, self.wall, self.now) = (nodeName, hasLease, wall, now)
     }
 }

@@ -1,7 +1,7 @@
 import Messaging
 import Model
 
-/// A message that replicates destinations between nodes with `FeatureLevel.release7`.
+/// A message that replicates destinations between nodes.
 typealias DestinationMessage = RegisterMessage<DestinationTable.Row>
 
 /// One node's replica of the destinations, which is also saved to disk.

@@ -87,9 +87,6 @@ package struct Notifier: Sendable {
             guard table[recipient] != nil else { throw .noDestination }
             return replica.write([.unset], of: recipient, for: request, context)
         }
-        if let refusal = context.features.refusal(of: .release7, to: "send messages") {
-            throw refusal
-        }
         guard destination.url.utf8.count <= Destination.urlSizeBytesMax,
             recipient.name.utf8.count <= TaskSpec.submitterSizeBytesMax
         else { throw Refusal(.invalid, "a URL has at most \(Destination.urlSizeBytesMax) bytes") }

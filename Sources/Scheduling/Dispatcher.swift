@@ -59,7 +59,7 @@ package struct Dispatcher: Sendable {
         bulkUpdates = BulkUpdates(mutation: configuration.mutation)
         updates = ClaimUpdates(mutation: configuration.mutation)
         arrays = TaskArrays(node: node, configuration, table, at: now)
-        schedules = Schedules(configuration, table, at: now)
+        schedules = Schedules(table, at: now)
         ranks = TaskRanks(configuration)
         dataWaits = DataWaits(policy: configuration.policy, mutation: configuration.mutation)
         followUps = FollowUps(table.configuration)

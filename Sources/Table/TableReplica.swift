@@ -197,9 +197,11 @@ package struct TableReplica: Sendable {
                 table.writes.next.acks.count < TableWrites.acksMax
             else { break }
             table.writes.next.acks.append((sender, ack))
-        case .records(let voids, let reached, let end):
+        case .records(let voids, let reached, let isMore):
             let hasNews = table.learnVoids(voids, &io) || taken.isAnyNews
-            guard repair.catchUp.took(from: sender, reached: reached, hasNews: hasNews, end, io)
+            guard
+                repair.catchUp.took(
+                    from: sender, reached: reached, hasNews: hasNews, isMore: isMore, io)
             else { break }
             if table.writes.contains(where: { !$0.isEmpty }) {
                 table.writes.next.followUps.insert(sender)
@@ -232,20 +234,16 @@ package struct TableReplica: Sendable {
             repair.compare(page, wantsReply: wantsReply, with: sender, table, &io)
         case .records(let deltas, let voids, let isMore):
             let missing = deltas.readable.last?.dots.filter { !table.writes.context.contains($0) }
-            let end = ReplyEnd(isMore: isMore, sizeBytes: bytes.count)
             merge = TableMerge(
                 deltas, from: sender, hops: nil,
-                ending: .records(voids: voids, reached: missing?.min(), end))
+                ending: .records(voids: voids, reached: missing?.min(), isMore: isMore))
         case .collected(let page, let wantsReply):
             table.learnCollected(page.set, &io)
             if wantsReply { repair.answerCollected(page, to: sender, table, &io) }
-        case .ranges(let ranges) where ranges.count > TableRange.comparedAtOnceMax:
-            // Releases up to 0.7.0 send more ranges than one event may compare.
-            for message in TableMessage.ranges(divided: ranges) {
-                inbox.add(message.encoded, from: sender)
-            }
         case .ranges(let ranges):
-            guard repair.comparesRanges(with: sender, at: io.now) else { break }
+            guard ranges.count <= TableRange.comparedAtOnceMax,
+                repair.comparesRanges(with: sender, at: io.now)
+            else { break }
             budget.spend(ranges.count * TableRange.listedMax, at: io.now)
             let lost = RangeComparison(tasks: table.tasks).compare(ranges, with: sender, &io)
             for id in lost { table.lose(id) }

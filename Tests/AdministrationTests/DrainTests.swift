@@ -141,24 +141,12 @@ import Testing
         #expect(!cluster[1].wasTold(attempt.id, .stop(nil)))
     }
 
-    @Test func `an older node gets a report that it can read`() throws {
-        let cluster = try FileCluster(3, older: [2], isReadable: true)
-        var report = DrainReport(unmovable: [task])
-        let released = DrainMessage.report(1, report).encoded
-        report.unsaved = [.init(task: task, failure: .init(.noSpace))]
-        let older = try cluster.node(2) { $0.id }
-        let answer = try cluster.node(0) {
-            DrainStore.Asker.peer(older, 1).answer(report, $0.membership)
-        }
-        #expect("\(answer)" == "\(Administration.Action.send(.drain(released[...]), to: older))")
-    }
-
-    @Test func `a node that is down or older is refused, with the remedy`() throws {
-        let cluster = try FileCluster(4, older: [3], isReadable: true)
+    @Test func `a node that is down is refused, with the remedy`() throws {
+        let cluster = try FileCluster(4, isReadable: true)
         cluster.stop(2)
         let rows: [(target: Int, command: DrainCommand, text: String)] = [
             (2, .start(), "does not answer"), (2, .start(), "start its daemon"),
-            (2, .resume, "start its daemon"), (3, .start(), "upgrade it"),
+            (2, .resume, "start its daemon"),
             (1, .start(isForced: true), "needs a deadline"),
             (1, .start(deadline: .seconds(-1)), "between 0 and"),
             (1, .start(reason: String(repeating: "é", count: 101)), "202 bytes"),

@@ -85,7 +85,6 @@ import Testing
         let zone = try Self.zone(rule)
         let start = zone.instant(of: LocalMinute(year: 2027, month: month, day: day - 1))
         let table = Timetable(try CronExpression("*/10 * * * *"), in: zone, repeatsAfter: start)
-        #expect(table.hasRepeatedMatch(after: start))
         var (due, repeatCount) = (DueTime(zone.latestDue(at: start)), 0)
         for step in 1...2 * 144 {
             let expected = start + .seconds(600 * step)

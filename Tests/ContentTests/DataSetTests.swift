@@ -270,16 +270,6 @@ import Testing
         #expect(cluster.holders(of: one) == [0])
     }
 
-    @Test func `an older member prevents a put, and cannot join a cluster that has sets`() throws {
-        let mixed = try FileCluster(1)
-        try mixed.add(.release5)
-        mixed.pass(2)
-        #expect(message(mixed.put(one, as: "set"))?.contains("can't store data sets") == true)
-        let cluster = try FileCluster(1)
-        cluster.put(one, as: "set")
-        #expect(message(try cluster.add(.release5)) != nil)
-    }
-
     @Test(arguments: 1...20 as ClosedRange<UInt64>)
     func `catalogs agree in any order of merges, also beyond the limit of versions`(seed: UInt64) {
         var random = SeededGenerator(seed: seed)

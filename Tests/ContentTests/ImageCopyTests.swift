@@ -15,7 +15,7 @@ import Testing
 /// image.
 @Suite struct ImageCopyTests {
     private func imported(on bench: ImageBench) throws -> (ImageBench.Image, RequestID) {
-        let image = bench.image(1, parts: [100, ImageChunk.sizeBytesMax + 1])
+        let image = bench.image(1, parts: [100, 5])
         _ = bench.importImage(image, as: "app", on: 0)
         return (image, bench.waitForCopy(of: try #require(ImageName("app")), on: 0))
     }
@@ -65,7 +65,7 @@ import Testing
         let entry = ImageEntry(
             digest: ImageBench.digest([1]), sizeBytes: 1, stamp: 1, node: ImageBench.id(0))
         let row = ImageCatalog.Row(name: try #require(ImageName("app")), entry: entry)
-        let (id, peer, begin) = (ImageReadID(1), ImageBench.id(1), Instant(nanoseconds: 0))
+        let (id, peer, begin) = (ImageCopyWaits.ID(1), ImageBench.id(1), Instant(nanoseconds: 0))
         waits.add(id, for: RequestID(1), row, at: begin) { _ in }
         var end: Duration?
         for second in 1...1_000 where end == nil {
@@ -118,7 +118,7 @@ import Testing
         rig.run(for: .seconds(10))
         func why() -> String { rig.node.why(task, at: rig.now).first?.reason ?? "" }
         #expect(why().contains("fetching or unpacking the image app:latest"))
-        rig.step(.image(.stock(digest, .lacks([ImagePart(digest: digest, sizeBytesMax: 1)]))))
+        rig.step(.image(.stock(digest, .incomplete)))
         let missing = "the image app:latest (\(digest.short)) is missing: no reachable node has it"
         #expect(rig.node.task(task)?.state == .queued)
         #expect(why().hasPrefix(missing))

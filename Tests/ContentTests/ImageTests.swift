@@ -174,25 +174,12 @@ import Testing
 
     @Test func `an image imported on one node is fetched by another`() throws {
         let bench = ImageBench(3)
-        let image = bench.image(3, parts: [100, 3 * ImageChunk.sizeBytesMax + 5, 0])
+        let image = bench.image(3, parts: [100, 5, 0])
         _ = bench.importImage(image, as: "app", on: 0)
         bench.need(image.digest, on: 2)
         bench.run(for: .seconds(1))
         #expect(bench.ready[2] == [image.digest])
         #expect(bench.has(image, 2))
-    }
-
-    @Test(arguments: [1, 2])
-    func `only older peers are asked for chunks, and either kind may be the source`(holder: Int) {
-        let bench = ImageBench(4)
-        bench.upgrade([0, 1, 3])
-        bench.mute = [3]
-        let image = bench.image(3, parts: [100, 5])
-        for part in image.parts { bench.stores[holder].parts[ImageBench.digest(part)] = part }
-        bench.need(image.digest, on: 0)
-        bench.run(for: .seconds(1))
-        #expect(bench.ready[0] == [image.digest] && bench.has(image, 0))
-        #expect(bench.asks.allSatisfy { $0 == 2 })
     }
 
     @Test func `the image outlives the node that had it first`() throws {
@@ -214,7 +201,7 @@ import Testing
 
     @Test func `a source that is silent, damaged or gone is passed over`() throws {
         let bench = ImageBench(4)
-        let image = bench.image(5, parts: [2 * ImageChunk.sizeBytesMax, 70])
+        let image = bench.image(5, parts: [200, 70])
         for index in 1..<4 {
             for part in image.parts { bench.stores[index].parts[ImageBench.digest(part)] = part }
         }
@@ -244,17 +231,6 @@ import Testing
         bench.need(image.digest, on: 1)
         bench.run(for: .seconds(1))
         #expect(bench.unavailable[1] == ["no space left"])
-    }
-
-    @Test func `a part that a peer calls too large is not taken`() throws {
-        let bench = ImageBench(2)
-        let image = bench.image(8, parts: [10])
-        let big = [UInt8](repeating: 1, count: Int(ImagePart.manifestSizeBytesMax) + 1)
-        bench.stores[1].parts[image.digest] = big
-        bench.need(image.digest, on: 0)
-        bench.run(for: .seconds(1))
-        #expect(bench.unavailable[0]?.count == 1)
-        #expect(bench.stores[0].partial.isEmpty)
     }
 
     @Test func `an image stays until its tasks end, even if its name moves`() throws {
@@ -294,21 +270,5 @@ import Testing
         bench.run(for: .seconds(1))
         #expect(bench.asks.count == FetchQueue.activeMax)
         #expect(bench.replicas[0].fetches.waiting.count == 2)
-    }
-
-    @Test func `concurrent reads are bounded`() {
-        var replica = ImageReplica(
-            node: ImageBench.id(0), restored: DurableImage(), seed: 1,
-            at: Instant(nanoseconds: 0))
-        var reads = 0
-        for index in 0...ChunkTransfer.servingMax {
-            let ask = ImageMessage.ask(
-                ImageReadID(UInt64(index)), ImageBench.digest([1]), offset: 0)
-            let event = ImageEvent.received(ask.encoded, from: ImageBench.id(1))
-            replica.handle(event, at: Instant(nanoseconds: 0)) {
-                if case .store(.read) = $0 { reads += 1 }
-            }
-        }
-        #expect(reads == ChunkTransfer.servingMax)
     }
 }

@@ -11,7 +11,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Ownership of image names, file trees and bulk-canceled tasks, also in clusters with older nodes.
+/// Ownership of image names, file trees and bulk-canceled tasks.
 @Suite struct OwnerTests {
     private func name(
         _ text: String, _ content: UInt8?, by user: String?, on node: Int, _ cluster: FileCluster
@@ -27,28 +27,26 @@ import Testing
     }
 
     @Test func `an image name keeps its owner across nodes and restarts`() throws {
-        let cluster = try FileCluster(3, older: [2])
+        let cluster = try FileCluster(3)
         cluster.stop(1)
         #expect(try name("tool", 1, by: "alice", on: 0, cluster) == nil)
         cluster.stop(0)
-        // Node 1 learns the image name without its owner, from the node that runs an older release.
+        // Node 1 learns the image name and its owner from node 2.
         try cluster.start(1)
         cluster.run(for: .seconds(30))
-        #expect(try cluster.node(1) { $0.imageNames.map(\.entry.owner) } == [nil])
-        #expect(try name("tool", 2, by: "alice", on: 1, cluster) == .conflict)
+        #expect(try cluster.node(1) { $0.imageNames.map(\.entry.owner) } == ["alice"])
         try cluster.start(0)
         cluster.run(for: .seconds(60))
-        #expect(try owners(cluster) == ["alice", "alice", nil])
+        #expect(try owners(cluster) == ["alice", "alice", "alice"])
         for (text, content) in [("tool", 2), ("docker.io/library/tool", 2), ("tool", UInt8?.none)] {
             #expect(try name(text, content, by: "bob", on: 1, cluster) == .conflict)
         }
         #expect(try name("tool", 1, by: "bob", on: 1, cluster) == nil)
-        #expect(try owners(cluster) == ["alice", "alice", nil])
+        #expect(try owners(cluster) == ["alice", "alice", "alice"])
         #expect(try name("tool", 2, by: "alice", on: 1, cluster) == nil)
         #expect(try name("tool", 3, by: "admin", on: 1, cluster) == nil)
         #expect(try name("tool", nil, by: "alice", on: 1, cluster) == .conflict)
-        // Node 2 runs an older release. An image name that it reassigns must lose its previous
-        // owner, even after a restart.
+        // A name that is reassigned without an author loses its owner, even after a restart.
         cluster.run(for: .seconds(1))
         #expect(try name("tool", 4, by: nil, on: 2, cluster) == nil)
         cluster.run(for: .seconds(1))

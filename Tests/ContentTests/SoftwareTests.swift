@@ -165,14 +165,12 @@ import Testing
         #expect(wait?.kind == .fetch && wait?.reason.contains("the folder /home/ann/env") == true)
     }
 
-    @Test func `a task is refused without its tree or files, or with an older node`() throws {
+    @Test func `a task is refused without its tree or files`() throws {
         let cluster = try FileCluster(1)
         #expect(cluster.submit(1, spec())?.refusal == .noSuchTree)
         cluster.put(Self.folder, on: 0)
         var bare = spec()
         bare.files = nil
         #expect(cluster.submit(1, bare)?.refusal?.message.contains("needs files") == true)
-        try cluster.add(.schedules)
-        #expect(cluster.submit(1, spec())?.refusal?.message.contains("release 0.3.0") == true)
     }
 }

@@ -81,55 +81,6 @@ import Testing
         #expect((Set(holders).count == 1) == (diskBytes == TreeSketch.sizeBytesMin))
     }
 
-    @Test func `files are refused until an older member is forgotten, also after a restart`() throws
-    {
-        let cluster = try FileCluster(4, older: [3])
-        cluster.put(inputs, on: 0)
-        let refusal = try #require(cluster.reply(0, submission())?.refusal)
-        #expect(refusal.code == .conflict && refusal.message.contains("version: node3 (0.1.0);"))
-        // While the cluster has an older node, no log is stored as a blob, and no blob message is
-        // sent to that node.
-        let plain = try cluster.launch(TaskSpec(command: ["true"]), as: FileCluster.task(2))
-        cluster.tell(plain.node, .container(plain.id, .exited(ExitStatus(code: 0))))
-        _ = cluster.reply(1, .locateTree(FileCluster.tree(9).digest))
-        #expect(cluster[plain.node].blobCommands.isEmpty && cluster[3].blobMessageCount == 0)
-        let older = try cluster.node(3) { $0.id }
-        cluster.stop(3)
-        cluster.run(for: .seconds(20))
-        #expect(try cluster.node(0) { $0.refusal(of: .files) } != nil)
-        #expect(cluster.reply(1, .forget(older))?.refusal == nil)
-        cluster.run(for: .seconds(1))
-        try cluster.start(0)
-        #expect(try cluster.node(0) { $0.refusal(of: .files) } == nil)
-        try cluster.start(3)
-        cluster.run(for: .seconds(10))
-        #expect(try cluster.node(0) { $0.refusal(of: .files) } != nil)
-    }
-
-    @Test func `an older node can't join while the table has a task with files`() throws {
-        let cluster = try FileCluster(1)
-        _ = try cluster.launch(FileCluster.spec(), as: task)
-        #expect(try cluster.add(.initial)?.refusal != nil)
-        #expect(cluster[0].warnings.contains { $0.contains("node1 may not join") })
-        #expect(try cluster.add()?.refusal == nil)
-        #expect(try cluster.node(0) { $0.aliveCount } == 2)
-    }
-
-    @Test func `labels that filled the metadata leave room for the feature level`() throws {
-        var configuration = NodeConfiguration(
-            name: "one", advertise: PeerAddress(ip: [127, 0, 0, 1], port: 1), capacity: .zero)
-        configuration.features = .initial
-        configuration.labels = [String(repeating: "a", count: 250), "b="]
-        var before = configuration.metadata
-        while before.isWithinBounds {
-            configuration.labels = before.labels
-            before.labels[1] += "b"
-        }
-        configuration.features = .current
-        #expect(
-            configuration.metadata.isWithinBounds && configuration.metadata.features == .current)
-    }
-
     @Test func `a task waits for a holder that reboots, and says why`() throws {
         let cluster = try FileCluster(3)
         cluster.put(inputs, on: 2)

@@ -179,7 +179,7 @@ import Testing
         let messages: [BlobMessage] = [
             .query(1, [inputs.digest]), .storedTrees(2, [], isLeaving: true),
             .keep(3, BlobMessage.KeepRequest(tree: inputs.digest, diskBytes: 9, isUrgent: true)),
-            .kept(4, .interrupted, receivedBytes: 5), .forgotten(ImageBench.id(1), incarnation: 7),
+            .kept(4, .interrupted, receivedBytes: 5),
             .snapshotQuery(SnapshotID(5), container, path: "a"),
             .lendQuery(SnapshotID(5), container, path: nil), .snapshotAnswer(SnapshotID(6), nil),
             .storeQuery(9),

@@ -49,6 +49,44 @@ import Testing
         }
     }
 
+    /// Releases up to 0.8.0 have format 0.
+    @Test(arguments: [0, DurableStore.format, DurableStore.format + 1])
+    func `an earlier format opens, and a newer one is refused by name`(format: Int) throws {
+        try withDatabase(sound) { path in
+            let database = try DatabaseQueue(path: path)
+            defer { try? database.close() }
+            func stored() throws -> Int { try database.read(DurableStore.format(of:)) }
+            #expect(try stored() == DurableStore.format)
+            try database.write { try $0.execute(sql: "PRAGMA user_version = \(format)") }
+            guard format > DurableStore.format else {
+                let (_, image, damage) = try DurableStore.recover(path: path, done: { _ in })
+                #expect(damage.isNone && image[.task].count == 2)
+                #expect(try stored() == DurableStore.format)
+                return
+            }
+            let failure = #expect(throws: StartFailure.self) {
+                _ = try DurableStore.recover(path: path, done: { _ in })
+            }
+            #expect(failure?.message.hasSuffix("run 0.\(format).0 or later") == true)
+            #expect(try stored() == format)
+        }
+    }
+
+    @Test func `the write-ahead log shrinks after a large batch`() throws {
+        try withDatabase(sound) { path in
+            let store = try DurableStore(path: path, done: { _ in })
+            func logSizeBytes(afterWriting count: Int) throws -> Int {
+                let value = [UInt8](repeating: 7, count: count)
+                store.submit([.put(.task, key: [UInt8(count % 2)], value: value)], PersistTicket(1))
+                store.flush()
+                return try Data(contentsOf: URL(fileURLWithPath: path + "-wal")).count
+            }
+            let limit = DurableStore.logSizeBytesMax
+            #expect(try logSizeBytes(afterWriting: limit + 2) > limit)
+            #expect(try logSizeBytes(afterWriting: 1) <= limit)
+        }
+    }
+
     @Test func `a damaged table row is dropped and reported once`() throws {
         try withDatabase(sound) { path in
             try spoil(.task, [1], in: path)

@@ -2,6 +2,7 @@ import Cluster
 import Foundation
 import Model
 import Runner
+import Synchronization
 import TestSupport
 import Testing
 
@@ -9,66 +10,35 @@ import Testing
 
 /// Limits on concurrent image transfers into a node.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct ImageServiceTests {
-    @Test func `beyond the limit, the least recently used manifest restarts`() async throws {
-        let bench = try ImageServiceFixture()
-        let images = (0...ImageService.incomingMax).map { ImageDigest(of: [UInt8($0)]) }
-        for image in images.dropLast() {
-            #expect(await bench.write(to: image, of: image, from: 0) == .stored(next: 3))
-        }
-        // With the number of transfers exactly at the limit, all of them can still continue.
-        for image in images.dropLast() {
-            #expect(await bench.write(to: image, of: image, from: 3) == .stored(next: 6))
-        }
-        let one = images[ImageService.incomingMax]
-        #expect(await bench.write(to: one, of: one, from: 0) == .stored(next: 3))
-        #expect(await bench.write(to: images[1], of: images[1], from: 6) == .stored(next: 9))
-        #expect(await bench.write(to: images[0], of: images[0], from: 6) == .stored(next: 0))
-    }
+    private static let content = (0..<100).map { UInt8($0) }
 
-    @Test func `beyond the limit, the least recently used blob is released`() async throws {
+    @Test func `images that share a blob receive it once`() async throws {
         let bench = try ImageServiceFixture()
-        let blobs = (0...ImageService.incomingMax).map { ImageDigest(of: [UInt8($0)]) }
-        let image = try await bench.receive(manifestOf: blobs)
-        for blob in blobs.dropLast() {
-            #expect(await bench.write(to: blob, of: image, from: 0) == .stored(next: 3))
-        }
-        for blob in blobs.dropLast() { #expect(await !bench.isFree(blob, of: image)) }
-        let one = blobs[ImageService.incomingMax]
-        #expect(await bench.write(to: one, of: image, from: 0) == .stored(next: 3))
-        #expect(await bench.isFree(blobs[0], of: image))
-        for blob in blobs.dropFirst() { #expect(await !bench.isFree(blob, of: image)) }
-        // The bytes already received are kept.
-        #expect(await bench.write(to: blobs[0], of: image, from: 0) == .stored(next: 3))
-        #expect(await bench.write(to: blobs[0], of: image, from: 3) == .stored(next: 6))
-    }
-
-    @Test func `images that share a blob receive it together`() async throws {
-        let bench = try ImageServiceFixture()
-        let content = (0..<100).map { UInt8($0) }
-        let blob = ImageDigest(of: content)
+        let blob = ImageDigest(of: Self.content)
         let images = try await bench.receive(imagesWith: blob)
-        let count = images.count
-        let begun = await bench.write(content[..<3], to: blob, ofEach: images, from: 0)
-        #expect(begun == Array(repeating: .stored(next: 3), count: count))
-        let ended = await bench.write(content[3...], to: blob, ofEach: images, from: 3)
-        #expect(ended == Array(repeating: .finished, count: count))
+        #expect(await bench.write(Self.content, to: blob, ofEach: images) == [.stored])
+        let missing = try await bench.service.store.missingBlobs(of: images[0])
+        #expect(!missing.contains { $0.digest == blob })
+        #expect(await bench.service.perform(.check(images[0])) == .stock(images[0], .incomplete))
     }
 
     @Test func `a damaged shared blob restarts for every image`() async throws {
         let bench = try ImageServiceFixture()
-        let blob = ImageDigest(of: [1])
+        let blob = ImageDigest(of: Self.content)
         let images = try await bench.receive(imagesWith: blob)
-        let damaged = [UInt8](repeating: 0, count: 100)
-        let results = await bench.write(damaged[...], to: blob, ofEach: images, from: 0)
-        // Each transfer only discards the corrupt bytes and can start over; none fails permanently.
+        let results = await bench.write(Self.content.reversed(), to: blob, ofEach: images)
         #expect(results == Array(repeating: .corrupt, count: images.count))
+        #expect(await bench.write(Self.content, to: blob, ofEach: images) == [.stored])
     }
 }
 
 /// An `ImageService` whose store is in a temporary directory.
 private final class ImageServiceFixture: Sendable {
+    enum Write { case stored, corrupt, failed }
+
     let service: ImageService
     private let folder: String
+    private let results = Mutex<[Write]>([])
 
     init() throws {
         folder = FileManager.default.temporaryDirectory.path + "/magpie-service-\(UUID())"
@@ -79,34 +49,34 @@ private final class ImageServiceFixture: Sendable {
 
     deinit { try? FileManager.default.removeItem(atPath: folder) }
 
-    /// Writes a few bytes of a 100-byte blob.
-    func write(
-        _ bytes: [UInt8] = [1, 2, 3], to part: ImageDigest, of image: ImageDigest,
-        from offset: UInt64
-    ) async -> ImageWriteResult? {
-        let chunk = ImageChunk(offset: offset, bytes: bytes, totalBytes: 100)
-        let event = await service.perform(.write(image: image, part: part, chunk))
-        guard case .written(image, part, let result) = event else { return nil }
-        return result
-    }
-
-    /// Writes the same bytes for several images at once.
-    func write(
-        _ bytes: ArraySlice<UInt8>, to part: ImageDigest, ofEach images: [ImageDigest],
-        from offset: UInt64
-    ) async -> [ImageWriteResult?] {
-        await withTaskGroup(of: ImageWriteResult?.self) { group in
+    /// Writes a whole blob for several images at once; returns the results of those that wrote.
+    func write(_ bytes: [UInt8], to part: ImageDigest, ofEach images: [ImageDigest]) async
+        -> [Write]
+    {
+        await withTaskGroup(of: Void.self) { group in
             for image in images {
-                group.addTask { await self.write(Array(bytes), to: part, of: image, from: offset) }
+                group.addTask {
+                    do {
+                        try await self.service.withWriter(for: part, of: image) { writer in
+                            try await writer.append(bytes)
+                            try await writer.finish()
+                            self.results.withLock { $0.append(.stored) }
+                        }
+                    } catch {
+                        let isCorrupt = (error as? ImageError)?.code == .corrupt
+                        self.results.withLock { $0.append(isCorrupt ? .corrupt : .failed) }
+                    }
+                }
             }
-            return await group.reduce(into: []) { $0.append($1) }
         }
+        defer { results.withLock { $0 = [] } }
+        return results.withLock { $0 }
     }
 
-    /// Stores the manifests of `ImageService.incomingMax` images that share this layer.
+    /// Stores the manifests of eight images that share this layer.
     func receive(imagesWith layer: ImageDigest) async throws -> [ImageDigest] {
         var images: [ImageDigest] = []
-        for index in 0..<ImageService.incomingMax {
+        for index in 0..<8 {
             let other = ImageDigest(of: [UInt8(index), 0])
             images.append(try await receive(manifestOf: [layer, other]))
         }
@@ -126,10 +96,5 @@ private final class ImageServiceFixture: Sendable {
         let image = ImageDigest(of: manifest)
         try await service.store.receive(manifest: manifest, of: image)
         return image
-    }
-
-    /// Whether another transfer may start to receive a blob.
-    func isFree(_ blob: ImageDigest, of image: ImageDigest) async -> Bool {
-        (try? await service.store.writer(for: blob, of: image)) != nil
     }
 }

@@ -16,7 +16,7 @@ import Testing
             id: NodeID(Wide128(high: UInt64(number) << 56, low: 0)), name: "n\(number)",
             address: PeerAddress(ip: [192, 0, 2, number], port: 7_946), state: .alive,
             isEligible: true, isVoter: true, isLeader: false, runningCount: 0, capacity: .zero,
-            reserved: .zero, incarnation: 1, version: "0", labels: [], features: .release5)
+            reserved: .zero, incarnation: 1, version: "0", labels: [])
     }
 
     private struct Machine: MachineNetwork {

@@ -24,11 +24,10 @@ import Testing
         #expect(throws: StartFailure.self) { try settings(nameLength: 12) }
         var counts = ResourceCounts(try settings(nameLength: 11).resources.counts)
         counts["gpu"] = .max
-        var metadata = NodeMetadata(
+        let metadata = NodeMetadata(
             name: String(repeating: "n", count: 63), version: SoftwareVersion.text,
             capacity: Resources(cpuMillis: .max, memoryBytes: .max, counts: counts), labels: label,
             isEligible: true, profile: .local)
-        metadata.features = .current
         #expect(metadata.isWithinBounds)
     }
 }

@@ -41,7 +41,7 @@ struct ClientCommandTests {
         Row(arguments: ["nodes", "forget", "node1"], code: 1, words: "alive"),
         Row(arguments: ["frobnicate"], code: 64, words: "frobnicate"),
         Row(arguments: ["list", "-o", "xml"], code: 64, words: "table"),
-        Row(arguments: ["--version"], code: 0, output: "0.8.0\n"),
+        Row(arguments: ["--version"], code: 0, output: "0.9.0\n"),
     ]
 
     @Test func `commands give the expected output, exit codes and messages`()

@@ -184,7 +184,6 @@ extension CheckpointRegister: Lattice {}
         let cluster = try FileCluster(2)
         var spec = FileCluster.checkpointing(on: 0)
         spec.checkpoint?.folders = folders
-        #expect(spec.requiredFeatures == .release4)
         #expect(spec.checkpoint?.ofMember(1).folders == folders)
         spec.timeout = .seconds(3)
         let attempt = try cluster.launch(spec, as: task)
@@ -285,17 +284,5 @@ extension CheckpointRegister: Lattice {}
         }
         array.chunkSize = 2
         #expect(refusal { $0.array = array }.contains("--chunk"))
-    }
-
-    @Test func `checkpoints and nodes of the previous release exclude each other`()
-        throws
-    {
-        let mixed = try FileCluster(1)
-        try mixed.add(.schedules)
-        mixed.run(for: .seconds(2))
-        #expect(mixed.submit(1, FileCluster.checkpointing())?.refusal?.code == .conflict)
-        let current = try FileCluster(1)
-        current.submit(1, FileCluster.checkpointing())
-        #expect(try current.add(.schedules)?.refusal != nil)
     }
 }

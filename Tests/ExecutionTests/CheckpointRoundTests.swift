@@ -160,25 +160,6 @@ import Testing
         #expect(parts.trees == [tree(1).digest, nil] && parts.unstarted == [1])
     }
 
-    @Test func `with a rank on release 0.3.0 only rank 0's folder is stored, and a remark says so`()
-        throws
-    {
-        let cluster = try FileCluster.forRanks(2)
-        let (_, ranks) = try running(cluster, every: .seconds(10))
-        cluster[ranks[1].node].features = .release3
-        let adopted = AdoptedContainer(id: ranks[1].id, state: .started)
-        try cluster.start(ranks[1].node, finding: [adopted])
-        try answer("read", of: ranks[0], in: cluster, .stored(tree(1)))
-        #expect(
-            try answer("merge", of: ranks[0], in: cluster, .stored(tree(9))) == [tree(1).digest])
-        let status = try cluster.status(task, at: ranks[0].node)
-        #expect(status.checkpoint?.tree == tree(9))
-        #expect(
-            status.checkpointRemark
-                == CheckpointRemark(.rankZeroOnly, detail: "node\(ranks[1].node)"))
-        #expect(cluster.checkpointRequests(of: ranks[1]).isEmpty)
-    }
-
     @Test(arguments: [true, false])
     func `an ended task reports a rank with files but no part`(hasPart: Bool) throws {
         let (cluster, ranks) = try running(every: .seconds(600))

@@ -31,19 +31,8 @@ import Testing
         #expect(cluster.state(1) == (hadExited ? .complete : .failed))
     }
 
-    @Test func `an older node is given no array whose index it would not pass`() {
-        var spec = TaskSpec(command: ["fit", "{}"])
-        #expect(spec.requiredFeatures < .release4)
-        spec.hasIndexArgument = true
-        #expect(spec.requiredFeatures == .release4)
-    }
-
-    @Test(arguments: [FeatureLevel.release3, .release4])
-    func `marks are kept on two nodes, unless a member is old`(level: FeatureLevel) throws {
+    @Test func `marks are kept on two nodes`() throws {
         let cluster = try FileCluster(3)
-        cluster[2].features = level
-        try cluster.start(2)
-        cluster.run(for: .seconds(10))
         let (node, id) = try cluster.launch(FileCluster.spec(on: 0), as: FileCluster.task(1))
         var outputs = AttemptOutputs(files: FileCluster.tree(1))
         outputs.marks = FileCluster.tree(2)
@@ -51,7 +40,7 @@ import Testing
         cluster.store(outputs, of: id, on: node)
         cluster.run(for: .seconds(2))
         let shown = try cluster.status(FileCluster.task(1), at: 1).outputs
-        #expect(shown.files == outputs.files && (shown.marks != nil) == (level == .release4))
-        #expect(cluster.holders(of: FileCluster.tree(2)).count == (level == .release4 ? 2 : 1))
+        #expect(shown.files == outputs.files && shown.marks == outputs.marks)
+        #expect(cluster.holders(of: FileCluster.tree(2)).count == 2)
     }
 }

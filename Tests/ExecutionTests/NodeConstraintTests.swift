@@ -40,9 +40,4 @@ import Testing
         #expect(why.count { $0.reason.contains("the constraint @node=node") } == 2)
         #expect(cluster.starts.isEmpty)
     }
-
-    @Test func `node name constraints require members that understand them`() {
-        #expect(spec(["@node!=a"]).requiredFeatures == .release3)
-        #expect(spec(["node=a"]).requiredFeatures == .initial)
-    }
 }

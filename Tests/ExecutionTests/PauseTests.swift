@@ -216,25 +216,4 @@ import Testing
         cluster.pass(90)
         #expect(try cluster.status(FileCluster.task(1), at: 0).state == .canceled)
     }
-
-    @Test func `after a task has paused no older node joins, also when that task is gone`() throws {
-        let cluster = try FileCluster(3)
-        _ = try cluster.work(FileCluster.pausing(), for: 0)
-        cluster.stop(0)
-        cluster[0].disk[.task] = nil
-        try cluster.start(0)
-        #expect(try cluster.node(0) { $0.requiredFeatures } == .release5)
-        cluster.pass(5)
-        #expect(try cluster.add(.release4)?.refusal != nil)
-    }
-
-    /// Releases 0.5.0 to 0.7.0 wrote these bytes, which no route shows to `CompatibilityTests`.
-    @Test(arguments: [(1, .release5), (2, .release6), (3, .release7)] as [(UInt8, FeatureLevel)])
-    func `the join floor that a release has stored holds`(byte: UInt8, floor: FeatureLevel) throws {
-        let cluster = try FileCluster(3)
-        cluster.stop(0)
-        cluster[0].disk[.identity, default: [:]][[18]] = [byte]
-        try cluster.start(0)
-        #expect(try cluster.node(0) { $0.requiredFeatures } == floor)
-    }
 }

@@ -113,16 +113,6 @@ import Testing
         #expect(cluster.createdSpec(of: child) == nil)
     }
 
-    @Test func `an older member allows a retry, but no dependent that uploads from it`() throws {
-        let cluster = try FileCluster(1)
-        try cluster.add(.schedules)
-        cluster.run(for: .seconds(5))
-        #expect(cluster.submit(2, try runOriginal(in: cluster))?.copies != nil)
-        #expect(cluster.submit(3, gather(on: 0))?.refusal?.message.contains("older") == true)
-        let after = FileCluster.plain(after: [Dependency(on: retry)])
-        #expect(cluster.submit(3, after)?.copies != nil)
-    }
-
     @Test func `a spec holds as many retried arrays as the limit, and no more`() {
         var spec = FileCluster.array(1, on: 0)
         let array = RetriedArray(id: original, memberCount: 2, completeCount: 1)

@@ -66,9 +66,9 @@ import Testing
         #expect(kept == [1, 2] + short.suffix(UseHistory.endedMax))
     }
 
-    @Test func `any node reads a history, and an older or silent holder is reported`() throws {
-        let cluster = try FileCluster(4, older: [3], isReadable: true)
-        let ids = try (0..<4).map { try cluster.node($0) { $0.id } }
+    @Test func `any node reads a history, and a silent holder is reported`() throws {
+        let cluster = try FileCluster(3, isReadable: true)
+        let ids = try (0..<3).map { try cluster.node($0) { $0.id } }
         func ask(_ holder: Int, _ container: ContainerID? = nil, at index: Int = 0) -> NodeReply? {
             cluster.reply(index, .useHistory(ids[holder], UseQuery(container: container)))
         }
@@ -83,7 +83,6 @@ import Testing
         #expect(cores(ask(1, container(1))) == [700])
         #expect(cores(ask(1, container(1), at: 1)) == [700])
         #expect(cores(ask(2, container(1))) == [])
-        #expect(ask(3)?.refusal?.code == .conflict)
 
         cluster.loses = { sender, _, packet in sender == 1 && packet.hasPrefix("node use") }
         let query = NodeRequest.useHistory(ids[1], UseQuery(container: nil))

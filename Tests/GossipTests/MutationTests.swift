@@ -36,6 +36,7 @@ import Testing
         case .countsRepeatedAccuser: return try repeatedAccusation(network)
         case .gossipsEveryJoin: return try crowd(isIn ? bug : nil)
         case .repeatsFalseAlarms: return try slowMembers(isIn ? bug : nil)
+        case .hearsOldReleases: return try oldRelease(network)
         case .hurriesBusySeed: return try busySeed(isIn ? bug : nil)
         }
     }
@@ -152,6 +153,18 @@ import Testing
         for number in 1..<5 { try network.start(number) }
         network.run(for: .seconds(60)) { network.allSee(0..<5) }
         return network.allSee(0..<5) ? nil : "live nodes are seen dead"
+    }
+
+    /// One member is upgraded by two releases, and the others send it payloads.
+    private func oldRelease(_ network: VirtualNetwork) throws -> String? {
+        for (number, version) in [(1, "0.7.0"), (0, "0.9.0")] {
+            network.machines[number].version = version
+            try network.start(number)
+            network.run(for: .seconds(30))
+        }
+        network.tell(1, .send(payload: [1], to: network.id(0), via: .stream))
+        network.run(for: .seconds(1))
+        return network.machines[0].notes.delivered.isEmpty ? nil : "an old release is heard"
     }
 
     /// A member dies, while stale member lists that show it as alive keep circulating.

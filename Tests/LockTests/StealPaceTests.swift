@@ -11,8 +11,6 @@ import Testing
         var now = Instant.zero
         private var index: UInt64 = 1
 
-        init() { pace.allow(true) }
-
         /// Grants ten tasks a second, each with `lost` denials; returns each second's last factor.
         mutating func serve(_ seconds: Int, lost: Int, commit: Duration, isOld: Bool = false)
             -> [Int]
@@ -68,14 +66,6 @@ import Testing
         #expect(factors[58] == 8 && [factors[59], factors[119], factors[179]] == expected)
     }
 
-    @Test func `the factor is 1 while a member cannot follow it`() {
-        var leader = Leader()
-        _ = leader.serve(6, lost: 100, commit: .milliseconds(50))
-        leader.pace.allow(false)
-        leader.pace.receive(4, until: .distantFuture)
-        #expect(leader.serve(4, lost: 100, commit: .milliseconds(50)) == [1, 1, 1, 1])
-    }
-
     @Test(arguments: [0, 1, 3, 8, 16] as [UInt8])
     func `only 1, 2, 4 and 8 are read`(factor: UInt8) {
         let message = try? LockMessage(decoding: [21, factor])
@@ -88,7 +78,6 @@ import Testing
         let bench = LockBench(seed: 1)
         bench.bootstrap(8)
         bench.delay = .milliseconds(20)
-        for machine in bench.machines.values { machine.node?.allowStealFactor(true) }
         func factors() -> Set<Int> {
             Set(bench.machines.values.compactMap { $0.node?.stealFactor })
         }

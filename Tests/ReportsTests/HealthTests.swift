@@ -16,7 +16,6 @@ import Testing
     struct Row: Sendable, CustomTestStringConvertible {
         let testDescription: String
         var nodes = 3
-        var older: Set<Int> = []
         /// The codes of the expected findings, with "!" after each one that is a failure.
         let codes: String
         var margin = 1
@@ -50,7 +49,10 @@ import Testing
             try $0.add()
             $0.run(for: .seconds(1))
         },
-        Row(testDescription: "an older node", older: [2], codes: "mixed_versions state_unknown"),
+        Row(testDescription: "an older node", nodes: 2, codes: "mixed_versions") {
+            try $0.add(version: "0.8.0")
+            $0.run(for: .seconds(8))
+        },
         Row(testDescription: "a dead voter", codes: "node_dead!", margin: 0) { stop(2, in: $0) },
         Row(
             testDescription: "a minority", codes: "no_quorum! node_dead!", margin: -1,
@@ -95,7 +97,7 @@ import Testing
 
     @Test(arguments: rows)
     func `the report is true, and each failure has a remedy`(row: Row) throws {
-        let cluster = try FileCluster(row.nodes, older: row.older, isReadable: true)
+        let cluster = try FileCluster(row.nodes, isReadable: true)
         try row.arrange(cluster)
         let health = try cluster.health()
         let codes = health.findings.map { $0.code.rawValue + ($0.isFailure ? "!" : "") }

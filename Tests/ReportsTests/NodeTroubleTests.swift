@@ -158,19 +158,17 @@ import Testing
         #expect(try cluster.health().findings.map(\.code) == [.noTasks, .drained])
     }
 
-    @Test func `the three releases are told apart, and older nodes are not called fine`() throws {
-        let cluster = try FileCluster(2, older: [1])
-        try cluster.add(.schedules)
-        cluster.run(for: .seconds(8))
+    @Test func `a node with no room for its report is not called fine`() throws {
+        let cluster = try FileCluster(2) { index, configuration in
+            guard index == 1 else { return }
+            configuration.labels = [String(repeating: "a", count: 250), "b="]
+            while configuration.metadata.report != nil { configuration.labels[1] += "b" }
+        }
         let nodes = try cluster.node(0) { $0.nodes(at: cluster.now) }.sorted { $0.name < $1.name }
-        #expect(nodes.map(\.version) == [SoftwareVersion.text, "0.1.0", "0.2.0"])
-        #expect(nodes.map(\.problems) == [[], nil, nil])
+        #expect(nodes.map(\.problems) == [[], nil])
         let health = try cluster.health()
-        #expect(health.summary == "Work can start on 3 of 3 nodes (2 of them unconfirmed).")
-        #expect(health.findings.map(\.code) == [.mixedVersions, .stateUnknown])
-        #expect(health.findings[0].message.contains("(0.1.0 on node node1; 0.2.0 on node node2; "))
-        let refusal = try cluster.node(0) { $0.content.features.refusal(of: .release3) }
-        #expect(refusal?.message.contains("node1 (0.1.0), node2 (0.2.0);") == true)
+        #expect(health.summary == "Work can start on 2 of 2 nodes (1 of them unconfirmed).")
+        #expect(health.findings.map(\.code).contains(.stateUnknown))
     }
 
     // MARK: Restored backups

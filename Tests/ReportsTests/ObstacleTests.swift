@@ -189,18 +189,17 @@ import Testing
         #expect(waits[0].remedy?.hasPrefix(first) == true)
     }
 
-    @Test(arguments: [true, false])
-    func `a peer that does not say what it allows is unknown`(isOlder: Bool) throws {
+    @Test func `a peer that does not say what it allows is unknown`() throws {
         let cluster = try FileCluster(1) { index, configuration in
-            if index == 1, !isOlder { configuration.volumesAllowed = (0..<200).map { "/d/\($0)" } }
+            if index == 1 { configuration.volumesAllowed = (0..<200).map { "/d/\($0)" } }
         }
-        try cluster.add(isOlder ? .schedules : .current)
+        try cluster.add()
         cluster.run(for: .seconds(8))
         var spec = FileCluster.plain()
         spec.volumes = [Self.volume("/srv")]
         cluster.submit(1, spec)
         let wait = try wait(at: 0, in: cluster)
-        let cause = isOlder ? "runs release 0.2.0" : "allows too many directories"
+        let cause = "allows too many directories"
         #expect(wait.kind == .unknownEligibility && wait.reason.contains("node1 \(cause)"))
         #expect(wait.remedy?.contains("run 'client why' on node1") == true)
         #expect(try verdicts(at: 0, in: cluster)[1].hasPrefix("unknown: the node \(cause)"))

@@ -42,14 +42,15 @@ import Testing
         #expect(finding.nodes.count == 500)
     }
 
-    @Test func `an older node differs only in what it reports`() throws {
+    @Test func `a node with no room for its options differs only in what it reports`() throws {
         let (set, unset) = try (node("a", [.retain: "1d"]), node("b"))
-        var older = try node("c") { $0.features = .release3 }
-        #expect(messages(set, older) == [])
-        #expect(messages(set, unset, older).first?.hasSuffix("not reported by node c") == true)
-        older.profile = .wan
+        var silent = try node("c")
+        silent.report?.options = nil
+        #expect(messages(set, silent) == [])
+        #expect(messages(set, unset, silent).first?.hasSuffix("not reported by node c") == true)
+        silent.profile = .wan
         let expected = "the nodes differ in --profile: lan on node a; wan on node c"
-        #expect(messages(set, older) == [expected])
+        #expect(messages(set, silent) == [expected])
     }
 
     @Test func `a node without tasks needs no options for them`() throws {

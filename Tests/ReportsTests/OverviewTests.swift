@@ -189,8 +189,8 @@ import Testing
     }
 
     @Test func `peers are polled only while a client asks, and silent ones are unknown`() throws {
-        let cluster = try FileCluster(4, older: [3], isReadable: true)
-        let ids = try (0..<4).map { try cluster.node($0) { $0.id } }
+        let cluster = try FileCluster(3, isReadable: true)
+        let ids = try (0..<3).map { try cluster.node($0) { $0.id } }
         var (packets, isCut) = (0, false)
         cluster.loses = { sender, _, packet in
             guard packet.hasPrefix("node use") else { return false }
@@ -204,16 +204,16 @@ import Testing
         }
         let running = try cluster.launch(FileCluster.plain(on: 1), as: FileCluster.task(1))
         same(packets, 0)
-        same(cores(), [0, nil, 0, nil])
+        same(cores(), [0, nil, 0])
         same(packets, 4)
         let use = Resources(cpuMillis: 700, memoryBytes: 5)
         cluster.tell(1, .containersMeasured([MeasuredUse(container: running.id, resources: use)]))
         cluster.run(for: .seconds(2))
         isCut = true
-        same(cores(), [0, 700, 0, nil])
+        same(cores(), [0, 700, 0])
         cluster.run(for: UsePoller.readingAgeMax(peerCount: 2))
         same(packets, 8)
-        same(cores(), [0, nil, nil, nil])
+        same(cores(), [0, nil, nil])
     }
 
     @Test func `a round asks a bounded number of peers, each in its turn`() throws {

@@ -22,7 +22,8 @@ import Testing
             let writer = try await taker.writer(for: blob.digest, of: image)
             while writer.offset < blob.sizeBytes {
                 let offset = writer.offset
-                try await writer.append(giver.read(blob.digest, offset: offset, count: piece))
+                let file = try giver.blobs.open(imageBlob: blob.digest)
+                try await writer.append(file.read(from: offset, count: piece))
                 try #require(writer.offset > offset, "the transfer does not advance")
             }
             try await writer.finish()
@@ -136,26 +137,12 @@ import Testing
         #expect(fresh.offset == 0)
     }
 
-    @Test func `reads are bounded, and end at the end`() async throws {
+    @Test func `a damaged blob is found and removed`() async throws {
         let bench = try ImageBench()
         let image = try await bench.image("a", layers: [Self.layer])
         let blob = ImageDigest(of: Self.layer)
-        let size = UInt64(Self.layer.count)
         let store = bench.store
-        #expect(try await store.read(blob, offset: 0, count: .max) == Self.layer)
-        #expect(try await store.read(blob, offset: size - 1, count: 5).count == 1)
-        #expect(try await store.read(blob, offset: size, count: 5).isEmpty)
-        #expect(try await store.read(blob, offset: .max, count: 5).isEmpty)
-        #expect(try await store.read(blob, offset: UInt64(Int64.max), count: 5).isEmpty)
-        #expect(try await store.read(blob, offset: 0, count: -1).isEmpty)
-        let unknown = ImageDigest(of: [9])
-        #expect(
-            await imageFailure { _ = try await store.read(unknown, offset: 0, count: 1) }
-                == .notFound)
-        let large = [UInt8](repeating: 7, count: ImageStore.readSizeBytesMax + 1)
-        try Files.write(large, to: "\(store.directory)/blobs/sha256/\(blob.hex)")
-        #expect(
-            try await store.read(blob, offset: 0, count: .max).count == ImageStore.readSizeBytesMax)
+        try Files.write([7], to: "\(store.directory)/blobs/sha256/\(blob.hex)")
         // Verifying the blob, as the store does when a peer reports a bad copy, finds it corrupt.
         #expect(await imageFailure { try await store.verify(blob) } == .corrupt)
         #expect(try await store.missingBlobs(of: image).map(\.digest) == [blob])

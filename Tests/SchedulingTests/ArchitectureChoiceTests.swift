@@ -202,21 +202,5 @@ import Testing
         spec.askedArchitecture = .only(.amd64)
         #expect(
             cluster.submit(4, spec)?.refusal?.message.contains("image pull --arch x86_64") == true)
-        #expect(try cluster.node(0) { $0.requiredFeatures } == .release8)
-    }
-
-    @Test func `beside an older node, only what needs arm64 is refused`() throws {
-        let cluster = try FileCluster(3) { index, configuration in
-            configuration.architecture = index < 2 ? "x86_64" : "aarch64"
-            if index == 1 { configuration.features = .release7 }
-        }
-        #expect(cluster.submit(1, withFiles())?.refusal == nil)
-        let refusal = cluster.submit(2, withFiles { $0.programArchitecture = .only(.arm64) })?
-            .refusal
-        #expect(refusal?.message.contains("can't run tasks on aarch64") == true)
-        let name = try #require(ImageName("tools:1"))
-        let naming = NodeRequest.nameImage(
-            name, FileCluster.tree(9).digest, sizeBytes: 1, architecture: .arm64)
-        #expect(cluster.reply(2, naming)?.refusal?.message.contains("images for aarch64") == true)
     }
 }

@@ -105,24 +105,20 @@ import Testing
         #expect(cluster.starts.count == 11)
     }
 
-    @Test func `an older peer gets no hold, and the flags of queued tasks first`() throws {
-        let cluster = try FileCluster(2, older: [1], isReadable: true)
+    @Test func `a peer that misses the hold gets the flags of queued tasks first`() throws {
+        let cluster = try FileCluster(2, isReadable: true)
         cluster.insert(1...15, at: 0) { _ in labeled(FileCluster.plain(on: 1)) }
         cluster.run(for: .seconds(5))
-        var holdCount = 0
-        cluster.loses = { _, _, packet in
-            if packet.hasPrefix("bulk cancel") { holdCount += 1 }
-            return false
-        }
+        cluster.loses = { _, _, packet in packet.hasPrefix("bulk cancel") }
         let request = cluster.ask(0, sweep)
-        cluster.run(for: .milliseconds(500))
+        cluster.run(for: .seconds(10)) { cluster.state(15, at: 1) == .canceled }
         let counts = try cluster.node(1) { $0.taskCounts }
         #expect(counts[.canceled] == 5 && cluster.replies[request] == nil)
         #expect(!cluster[1].commands.contains { $0.command == .noteEnd(.canceled) })
         cluster.run(for: .seconds(1))
         obeyStops(in: cluster)
         cluster.run(for: .seconds(1))
-        #expect(canceled(cluster.replies[request])?.count == 15 && holdCount == 0)
+        #expect(canceled(cluster.replies[request])?.count == 15)
         #expect(
             (1...15).allSatisfy { cluster.state($0) == .canceled } && cluster.starts.count == 10)
     }

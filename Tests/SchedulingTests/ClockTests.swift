@@ -182,13 +182,6 @@ import Testing
         cluster.run(for: .seconds(2))
         #expect(try heldCount() == 0)
     }
-
-    @Test func `a start time is refused while a member is older`() throws {
-        let cluster = try FileCluster(1)
-        try cluster.add(.arrays)
-        let refusal = cluster.submit(1, cluster.delayed(by: 5, on: 0))?.refusal
-        #expect(refusal?.message.contains("node1") == true)
-    }
 }
 
 extension FileCluster {

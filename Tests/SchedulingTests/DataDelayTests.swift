@@ -127,15 +127,12 @@ import Testing
         #expect(sketches.map(samples.missingShare) == [0.5, 0])
     }
 
-    @Test func `a retry needs no sketch, and none is stored while a member is older`() throws {
+    @Test func `a retry needs no sketch`() throws {
         let tree = Self.tree(1)
         let cluster = try cluster(workers: 0, tree)
         cluster.submit(1, spec(tree, samples: [1]))
         #expect(cluster.submit(1, spec(tree))?.copies == 1)
-        try cluster.add(.schedules)
-        cluster.submit(2, spec(tree, samples: [1]))
         #expect(try cluster.node(0) { $0.spec(of: FileCluster.task(1))?.sketches.count } == 1)
-        #expect(try cluster.node(0) { $0.spec(of: FileCluster.task(2))?.sketches } == [])
     }
 
     @Test func `a task goes to the outputs of its parent`() throws {

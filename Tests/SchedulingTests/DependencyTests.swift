@@ -52,24 +52,6 @@ import Testing
         #expect(cluster.submit(3, after(1))?.refusal?.code == .conflict)
     }
 
-    @Test func `arrays and dependencies need a higher level than files, on every member`() throws {
-        let cluster = try FileCluster(2)
-        cluster.submit(1, FileCluster.spec(on: 9))
-        #expect(try cluster.add(.files)?.refusal == nil)
-        cluster.run(for: .seconds(2))
-        for spec in [after(1), FileCluster.array(2, on: 9)] {
-            #expect(
-                cluster.submit(2, spec)?.refusal?.message.contains("version: node2 (0.1.0);")
-                    == true)
-        }
-        #expect(cluster.submit(3, FileCluster.spec(on: 9))?.refusal == nil)
-        cluster[2].features = .arrays
-        try cluster.start(2)
-        cluster.run(for: .seconds(10))
-        #expect(cluster.submit(2, after(1))?.refusal == nil)
-        #expect(try cluster.add(.files)?.refusal?.code == .conflict)
-    }
-
     @Test(arguments: [Int32(0), 1])
     func `a task follows the start of its parent, or its cancel`(code: Int32) throws {
         let cluster = try FileCluster(3)
@@ -85,7 +67,6 @@ import Testing
         cluster.run(for: .seconds(5))
         #expect(cluster.state(2) == (code == 0 ? .running : .canceled))
         #expect(cluster.state(3) == .running)
-        #expect(after(1, .start).requiredFeatures == .release3)
     }
 
     @Test(arguments: [TaskState.complete, .failed, .canceled])

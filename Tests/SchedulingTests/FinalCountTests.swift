@@ -79,18 +79,4 @@ import Testing
         cluster.drive(0) { $0.act(at: cluster.now, emit: $1) { $0.table(close) } }
         try expectEnd(at: 0, cluster)
     }
-
-    /// Release 0.3.0 would misread a list of canceled array members in the outcome's reason text as
-    /// an unmet dependency.
-    @Test func `the close names no cancels while a member is older`() throws {
-        let cluster = try FileCluster(2)
-        try cluster.add(.release3)
-        cluster.run(for: .seconds(8))
-        submit(to: cluster)
-        try cancel(2, cluster)
-        _ = cluster.reply(0, .cancel(id))
-        cluster.run(for: .seconds(30))
-        try expectEnd(at: 0, cluster)
-        #expect(try cluster.node(0) { $0.table.record(id)?.outcome?.reason.isEmpty } == true)
-    }
 }

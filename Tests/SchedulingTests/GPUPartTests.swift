@@ -78,11 +78,6 @@ import Testing
         #expect(!lab.cluster.hasStarted(part) && wait?.kind == .noEligibleNode)
     }
 
-    @Test func `a part is refused while a member is older`() throws {
-        let cluster = try FileCluster(2, older: [1])
-        #expect(cluster.submit(1, Lab.spec(part: 8))?.refusal?.message.contains("0.7.0") == true)
-    }
-
     // MARK: Real use
 
     @Test func `an outside program's memory counts, and its card takes parts in the rest`() throws {

@@ -243,17 +243,6 @@ import Testing
         }
     }
 
-    @Test func `limits and older members exclude each other`() throws {
-        let mixed = try FileCluster(2, older: [1])
-        let message = mixed.limit([.gpus: .atMost(1)])?.refusal?.message
-        #expect(message?.contains("can't enforce limits") == true)
-        let cluster = try FileCluster(1)
-        cluster.limit([.gpus: .atMost(1)])
-        #expect(try cluster.add(.schedules)?.refusal != nil)
-        cluster.limit([.gpus: .unset])
-        #expect(try cluster.add(.schedules)?.refusal == nil)
-    }
-
     @Test func `rows join in any order, up to the bound`() throws {
         func row(_ name: Int, _ setting: LimitSetting, _ stamp: UInt64 = 1) -> LimitTable.Row {
             LimitTable.Row(

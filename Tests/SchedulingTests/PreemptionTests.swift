@@ -233,10 +233,8 @@ import Testing
         #expect(status.state == .running && status.attempts.map(\.number) == Array(4...19))
     }
 
-    @Test func `a preemptible task is refused if it can't run again, or a member is older`() throws
-    {
+    @Test func `a preemptible task is refused if it can't run again`() throws {
         var spec = cheap()
-        #expect(try FileCluster(2, older: [1]).submit(1, spec)?.refusal?.code == .conflict)
         let cluster = try FileCluster(1)
         spec.restart = .never
         #expect(cluster.submit(1, spec)?.refusal?.code == .invalid)

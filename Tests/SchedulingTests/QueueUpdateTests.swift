@@ -170,23 +170,6 @@ import Testing
         #expect(throws: Refusal.self) { try cluster.update(task) { $0.priority = -3 } }
     }
 
-    @Test func `an update is refused while a node is older, and an older node after one`() throws {
-        let mixed = try FileCluster(2)
-        try mixed.add(.release6)
-        _ = try mixed.launch(FileCluster.plain(on: 1), as: task)
-        let refusal = #expect(throws: Refusal.self) { try mixed.update(task) { $0.isHeld = true } }
-        #expect(refusal?.message.contains("node2") == true)
-        #expect(throws: Refusal.self) { try mixed.notify() }
-        var held = FileCluster.plain()
-        held.isHeld = true
-        #expect(mixed.submit(2, held)?.refusal != nil)
-
-        let cluster = try FileCluster(2)
-        _ = try cluster.launch(FileCluster.plain(on: 1), as: task)
-        try cluster.update(task) { $0.timeLimit = .seconds(500) }
-        #expect(try cluster.add(.release6)?.refusal != nil)
-    }
-
     @Test(.slow) func `a task has a latest start only while those in its way have time limits`()
         throws
     {

@@ -168,8 +168,6 @@ import Testing
             #expect(cluster.submit(1, spec)?.refusal?.message.contains(text) == true, "\(text)")
         }
         #expect(cluster.submit(1, FileCluster.ranked(1_024))?.copies == 1)
-        let mixed = try FileCluster(2, older: [1])
-        #expect(mixed.submit(1, FileCluster.ranked(1))?.refusal?.code == .conflict)
     }
 
     @Test func `the largest roster fits its bound, and rosters have a total order`() throws {

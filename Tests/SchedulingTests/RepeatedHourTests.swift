@@ -27,10 +27,9 @@ import Testing
 
     private func cluster(
         _ count: Int, _ cron: String, _ overlap: ScheduleSpec.Overlap = .allow,
-        addedAt minute: Int64 = 50, older: FeatureLevel? = nil, on node: Int? = nil
+        addedAt minute: Int64 = 50, on node: Int? = nil
     ) throws -> FileCluster {
         let cluster = try FileCluster(count, isReadable: true)
-        if let older { try cluster.add(older) }
         for machine in cluster.machines { machine.zones["Test"] = Self.zone }
         cluster.jump(to: minute, wait: 3)
         var spec = FileCluster.scheduled(cron, overlap, on: node)
@@ -155,18 +154,6 @@ import Testing
         let (table, lock) = try cluster.node(0) { ($0.table, $0.lock) }
         #expect(table.collected.intervals(of: names.origin) == [120...179])
         #expect(lock.firstUncollected(from: names.birth(120)).sequence == 180)
-    }
-
-    @Test
-    func `while a member runs the previous release, schedules use that release's format`()
-        throws
-    {
-        let mixed = try cluster(2, "*/30 * * * *", older: .schedules)
-        #expect(try mixed.scheduleStatus(at: 2).spec.schedule?.repeatsAfter == nil)
-        for minute in stride(from: Int64(60), through: 180, by: 30) { mixed.jump(to: minute) }
-        #expect(mixed.startedMinutes == [120, 150, 180])
-        #expect(try cluster(1, "@hourly").add(.schedules)?.refusal != nil)
-        #expect(try cluster(1, "@daily").add(.schedules)?.refusal == nil)
     }
 
     @Test func `a schedule without repeated-hour runs keeps its encoding`() throws {

@@ -82,19 +82,6 @@ import Testing
         #expect(cluster.state(1) == .failed && cluster.starts.count == 1)
     }
 
-    @Test func `beside an older node a job stays in place, and later none can join`() throws {
-        let mixed = try FileCluster(1)
-        try mixed.add(.release7)
-        mixed.pass(8)
-        let attempt = try mixed.launch(job(on: 0), as: task)
-        try mixed.update(task) { $0.isHeld = true }
-        #expect(rule(of: attempt, in: mixed) == .inPlace)
-
-        let cluster = try FileCluster(1)
-        requeue(try cluster.launch(job(), as: task), in: cluster, saved)
-        #expect(try cluster.add(.release7)?.refusal != nil)
-    }
-
     @Test func `a job on two nodes starts again, and is told what it lacks`() throws {
         let cluster = try FileCluster.forRanks(2)
         var spec = job()

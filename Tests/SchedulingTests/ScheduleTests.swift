@@ -220,19 +220,6 @@ import Testing
         #expect(cluster.startedMinutes == [1, 2])
     }
 
-    @Test(arguments: [false, true])
-    func `no older node joins once the lock keeps runs apart`(isMixed: Bool) throws {
-        let cluster = try FileCluster(3)
-        if isMixed { _ = try cluster.add(.release5) }
-        cluster.run(for: .seconds(5))
-        cluster.add(FileCluster.scheduled())
-        cluster.jump(to: 1)
-        cluster.stop(0)
-        try cluster.start(0)
-        cluster.run(for: .seconds(5))
-        #expect(try (cluster.add(.release5)?.refusal == nil) == isMixed)
-    }
-
     /// Node 2 accepts the schedule first, and is down when the first run is due.
     @Test(.slow)
     func `the earlier of two start times wins, and its skip spares the later one's runs`()
@@ -370,16 +357,5 @@ import Testing
         _ = cluster.reply(0, .schedule(.remove(Self.id)))
         #expect(cluster.reply(0, .schedule(.pause(Self.id)))?.refusal?.code == .notFound)
         #expect(cluster.add(FileCluster.scheduled(), as: FileCluster.task(2))?.copies == 1)
-    }
-
-    @Test func `schedules and older versions exclude each other`() throws {
-        let mixed = try FileCluster(1)
-        try mixed.add(.arrays)
-        mixed.run(for: .seconds(2))
-        #expect(mixed.add(FileCluster.scheduled())?.refusal?.message.contains("node1") == true)
-        var delayed = FileCluster.plain()
-        delayed.notBefore = WallTime(milliseconds: 1)
-        #expect(mixed.submit(2, delayed)?.refusal?.code == .conflict)
-        #expect(try cluster(1).add(.arrays)?.refusal != nil)
     }
 }

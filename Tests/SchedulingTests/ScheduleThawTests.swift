@@ -30,7 +30,7 @@ import Testing
         case .peerClocks:
             let answer = ClockMessage.answer(old, sent: cluster.now + .seconds(-2))
             cluster.drive(0) { node, _ in
-                for peer in node.content.features.peers {
+                for peer in node.content.peers {
                     _ = node.clock.received(answer.encoded, from: peer, at: cluster.now)
                 }
             }

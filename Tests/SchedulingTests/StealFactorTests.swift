@@ -72,9 +72,8 @@ import Testing
         #expect(abs(waits[1] / waits[0] - 8) < 0.001)
     }
 
-    @Test(arguments: [false, true])
-    func `the factor reaches limits and why, unless a member is older`(hasOlder: Bool) throws {
-        let cluster = try FileCluster(3, older: hasOlder ? [2] : [])
+    @Test func `the factor reaches limits and why`() throws {
+        let cluster = try FileCluster(3)
         let now = cluster.now
         try cluster.node(1) { $0.lock.pace.receive(8, until: now + .seconds(5)) }
         cluster.tell(1, .housekeeping)
@@ -82,8 +81,7 @@ import Testing
         for index in [0, 2] { cluster[index].isDiskStuck = true }
         _ = cluster.ask(1, .submit(FileCluster.plain(), id: FileCluster.task(1), ack: .copies(1)))
         let factors = try cluster.node(1) { [$0.stealFactor, $0.dispatcher.ledger.policy.factor] }
-        #expect(factors == (hasOlder ? [1, 1] : [8, 8]))
-        guard !hasOlder else { return }
+        #expect(factors == [8, 8])
         let task = FileCluster.task(1)
         let reasons = try cluster.node(1) { $0.why(task, at: now) }.map(\.reason)
         #expect(reasons.contains { $0.contains("nodes wait 8 times as long") }, "\(reasons)")

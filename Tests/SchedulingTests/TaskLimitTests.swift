@@ -68,14 +68,6 @@ import Testing
         #expect((15...20).contains(try #require(cluster.timeout(of: attempt, since: cluster.now))))
     }
 
-    @Test func `time is limited only once every node can enforce that`() throws {
-        let cluster = try FileCluster(1)
-        try cluster.add(.release6)
-        cluster.pass(5)
-        #expect(cluster.limit([.timeout: .atMost(60)])?.refusal != nil)
-        #expect(cluster.limit([.timeout: .unset, .gpus: .atMost(1)])?.refusal == nil)
-    }
-
     @Test func `only a task without a memory limit is capped, at its own submitter's`() throws {
         let cluster = try FileCluster(1)
         cluster.limit([.memory: .atMost(500 << 20)])

@@ -153,14 +153,11 @@ import Testing
         #expect(Set(Self.exercises.flatMap(\.paths)) == Set(ArrayActivity.allCases))
     }
 
-    @Test func `the default scenario has arrays and dependents, and an older level has none`() {
+    @Test func `the default scenario has arrays and dependents`() {
         var scenario = Scenario(seed: 1, nodeCount: 3, taskCount: 60)
         scenario.safetyPhase = .seconds(5)
         let report = World.run(scenario)
         #expect(report.arrayCount > 0 && report.dependentCount > 0)
-        scenario.features = .files
-        let older = World.run(scenario)
-        #expect(older.arrayCount + older.dependentCount == 0)
     }
 
     /// A test case for an array of seven members in chunks of two, of which two chunks may run at

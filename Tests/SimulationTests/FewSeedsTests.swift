@@ -61,7 +61,13 @@ import Testing
             "slow start", { ($0.namesNoLimits, $0.hasLeftovers) = (true, true) },
             isUsed: { $0.idleMeasurements > 0 }),
         Row(
-            "an upgrade", { $0.isRollingUpgrade = true }, isUsed: { $0.upgrades > 0 }),
+            "an upgrade",
+            {
+                ($0.isRollingUpgrade, $0.faultKinds, $0.isSwarm) = (
+                    true, [.upgrade, .crash], false
+                )
+            },
+            isUsed: { $0.packetsToOlderNodes > 0 }),
         Row("data sets", { $0.dataChance = 1 }, isUsed: has(.dataUsed)),
     ]
 

@@ -69,7 +69,7 @@ import Testing
         let problems = try row.outputs.compactMap {
             var status = try Self.status(row.state, outputsOf: $0)
             status.outputs.isFromRow = row.isFromRow && $0 != nil
-            return checker.saw(status, storesLogs: true, at: end)
+            return checker.saw(status, at: end)
         }
         #expect(problems.first == row.problem)
     }

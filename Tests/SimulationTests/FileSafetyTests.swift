@@ -171,7 +171,7 @@ import Testing
             testDescription: "trees are damaged", faults: [.damage], seed: 2, paths: [.inputsLost]),
         Exercise(
             testDescription: "nodes are upgraded", faults: [.upgrade],
-            paths: [.refusedForOlderMember, .outputsConfirmed]
+            paths: [.outputsConfirmed]
         ) { $0.isRollingUpgrade = true },
         Exercise(testDescription: "the budget is small", seconds: 60, paths: [.treeEvicted]) {
             $0.isBudgetTight = true

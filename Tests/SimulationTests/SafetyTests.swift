@@ -1,4 +1,5 @@
 import Cluster
+import Gossip
 import Lock
 import Model
 import SimulationHarness
@@ -87,7 +88,8 @@ import Testing
         scenario.faultKinds.removeAll(where: later.contains)
         scenario.faultKinds.removeAll { $0 == .damage || $0 == .recover }
         scenario.hasBusyTasks = false
-        scenario.features = .initial
+        (scenario.fileScale, scenario.arrayShare) = (0, 0)
+        (scenario.isRollingUpgrade, scenario.hasTimedWork) = (false, false)
         return scenario
     }
 
@@ -117,6 +119,23 @@ import Testing
             leaves += report.counts.departures
         }
         #expect(leaves >= 4)
+    }
+
+    @Test func `upgraded nodes refuse those two releases behind, and all come up whole`() {
+        func runs(with mutation: GossipMutation?) -> [RunReport] {
+            (1...4).map { seed in
+                var scenario = Scenario(seed: seed, nodeCount: 5, taskCount: 40)
+                (scenario.faultKinds, scenario.isSwarm) = ([.upgrade, .crash, .loss], false)
+                (scenario.isRollingUpgrade, scenario.arrayShare) = (true, 0)
+                scenario.mutation = mutation.map { .gossip($0) }
+                return World.run(scenario)
+            }
+        }
+        let reports = runs(with: nil)
+        #expect(reports.compactMap(\.violation?.message) == [])
+        #expect(reports.contains { $0.counts.packetsToOlderNodes > 0 })
+        let problems = runs(with: .hearsOldReleases).compactMap(\.violation?.message)
+        #expect(problems.contains { $0.contains("too old") })
     }
 
     @Test func `the same seed plays the same, another one does not`() {

@@ -29,24 +29,15 @@ import Testing
         #expect(reports.contains { $0.counts.stealFactorMax >= 4 })
     }
 
-    @Test(
-        .slow,
-        arguments: [
-            (NodeMutation.ignoresStealFactor, "too early for a steal factor"),
-            (.slowsBesideOlderNodes, "beside the older"),
-        ])
-    func `a broken rule is noticed in a run that passes without it`(
-        mutation: NodeMutation, message: String
-    ) throws {
+    @Test(.slow) func `a broken rule is noticed in a run that passes without it`() throws {
         var violation: Violation?
         for var scenario in slowScenarios(6) where violation == nil {
-            scenario.isRollingUpgrade = mutation == .slowsBesideOlderNodes
-            scenario.mutation = .node(mutation)
+            scenario.mutation = .node(.ignoresStealFactor)
             violation = World.run(scenario).violation
             scenario.mutation = nil
             if violation != nil { #expect(World.run(scenario).violation == nil) }
         }
-        #expect(try #require(violation).message.contains(message))
+        #expect(try #require(violation).message.contains("too early for a steal factor"))
     }
 
     @Test(.slow) func `with claims of 105 ms, a task costs at most five requests`() throws {

@@ -186,14 +186,15 @@ struct CatchUpRun {
         #expect(Set(bench.packets.map(\.to)) == [1, 2])
     }
 
-    @Test(arguments: [(0, 0), (1, 1)])
-    func `ranges beyond the limit wait for the next slice`(extra: Int, waiting: Int) {
+    @Test(arguments: [0, 1])
+    func `ranges beyond the limit are not compared`(extra: Int) {
         var bench = TableBench(seed: 1, count: 2)
         bench.configuration.sliceSize = WorkBudget.sliceSize
         bench.restart(0)
-        let whole = TableRange(lower: TableRange.whole.lower, upper: nil, content: .sum(0))
+        let whole = TableRange(lower: TableRange.whole.lower, upper: nil, content: .sum(1))
         let list = Array(repeating: whole, count: TableRange.comparedAtOnceMax + extra)
+        let sentCount = bench.packets.count
         bench.step(0, .received(TableMessage.ranges(list).encoded, from: TableBench.id(1)))
-        #expect(bench.replicas[0].inbox.count == waiting)
+        #expect((bench.packets.count > sentCount) == (extra == 0))
     }
 }

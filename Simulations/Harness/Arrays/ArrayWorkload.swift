@@ -18,8 +18,6 @@ struct ArrayWorkload {
     private(set) var share = 0.0
     /// The sizes of the run's large and huge arrays.
     private(set) var rareSizes: [Size] = []
-    /// Whether some nodes start with an old version that supports task files, but not arrays.
-    private(set) var isRollingUpgrade = false
 
     /// The size of a huge array.
     static let hugeCount = 1_000_000
@@ -36,17 +34,16 @@ struct ArrayWorkload {
     }
 
     /// Chooses at random the array settings that the scenario does not specify.
-    mutating func draw(for scenario: Scenario, hasOlderNodes: Bool) {
-        // Use fewer arrays if some nodes run an older version, because most array submissions then
-        // have to wait until the faults end.
-        share = scenario.arrayShare ?? (hasOlderNodes ? 0.1 : pick([0.2, 0.35, 0.5]))
+    mutating func draw(for scenario: Scenario) {
+        share = scenario.arrayShare ?? pick([0.2, 0.35, 0.5])
         guard share > 0 else { return }
-        let drawn = (random.happens(0.08), random.happens(0.12), random.happens(0.05))
+        let drawn = (random.happens(0.08), random.happens(0.12))
+        // Skip a number, so that the seeds that tests name keep their arrays.
+        _ = random.happens(0.5)
         if scenario.hasLargeArray ?? (drawn.0 && scenario.taskCount >= 200) {
             rareSizes.append(.large)
         }
         if scenario.hasHugeArray ?? drawn.1 { rareSizes.append(.huge) }
-        isRollingUpgrade = scenario.isRollingUpgrade == nil && !hasOlderNodes && drawn.2
     }
 
     /// Gives some tasks a label.

@@ -31,7 +31,7 @@ struct MemberWorkload {
 
     init(_ scenario: Scenario) {
         random = SeededGenerator(seed: scenario.seed ^ 0x6D65_6D62_6572_7321)
-        isOn = random.happens(scenario.memberChance) && scenario.features >= .release3
+        isOn = random.happens(scenario.memberChance)
     }
 }
 

@@ -11,7 +11,7 @@ extension World {
     /// ended.
     func planRetry(of number: Int, after due: Int64) {
         let job = clients.jobs[number]
-        guard scenario.hasRetries, scenario.features >= .release3, job.spec.array != nil,
+        guard scenario.hasRetries, job.spec.array != nil,
             job.hasFiles, !job.isHuge
         else { return }
         queue.insert(.client(.retryArray(number)), at: due + World.retryPollTime)

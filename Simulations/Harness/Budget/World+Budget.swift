@@ -20,9 +20,7 @@ extension World {
 
     /// Plans many short tasks that wait for one parent, which succeeds or fails; then cancels them.
     func planDeepQueue() {
-        guard scenario.deepQueueCount > 0, scenario.features >= .arrays, !isRollingUpgrade else {
-            return
-        }
+        guard scenario.deepQueueCount > 0 else { return }
         var random = SeededGenerator(seed: scenario.seed ^ 0x6465_6570)
         func submit(_ command: [String], after parent: TaskID?, share: Double) -> TaskID {
             let due = now + (scenario.safetyPhase * share).nanoseconds

@@ -17,7 +17,7 @@ struct CheckpointWorkload {
 
     /// Decides whether the run has checkpoints.
     mutating func draw(for scenario: Scenario) {
-        isOn = scenario.features >= .release3 && random.happens(scenario.checkpointChance)
+        isOn = random.happens(scenario.checkpointChance)
         taskShare = scenario.checkpointShare
     }
 

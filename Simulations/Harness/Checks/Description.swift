@@ -87,9 +87,7 @@ enum Description {
     private static func of(_ event: ImageStoreEvent) -> String {
         switch event {
         case .stock(let digest, .complete): "has \(digest.short)"
-        case .stock(let digest, .lacks(let parts)): "lacks \(parts.count) of \(digest.short)"
-        case .read(let read, let chunk): "read \(read.value): \(chunk?.bytes.count ?? 0) B"
-        case .written(_, let part, let result): "wrote \(part.short): \(result)"
+        case .stock(let digest, .incomplete): "lacks \(digest.short)"
         case .dropped(let digest): "dropped \(digest.short)"
         }
     }
@@ -97,10 +95,6 @@ enum Description {
     private static func of(_ command: ImageStoreCommand) -> String {
         switch command {
         case .check(let digest): "check \(digest.short)"
-        case .read(let read, let part, let offset):
-            "read \(read.value) of \(part.short) from \(offset)"
-        case .write(_, let part, let chunk):
-            "write \(chunk.bytes.count) B of \(part.short) at \(chunk.offset)"
         }
     }
 

@@ -58,26 +58,18 @@ package struct OutputChecker: Sendable {
     package mutating func interrupted(_ id: ContainerID) { attempts[id]?.wasInterrupted = true }
 
     /// Records the blob store's reply.
-    ///
-    /// `mayDropMarks` also accepts the outputs without `marks`, which older nodes do not support.
     package mutating func stored(
-        _ outputs: AttemptOutputs, of id: ContainerID, at time: Int64, mayDropMarks: Bool = false
+        _ outputs: AttemptOutputs, of id: ContainerID, at time: Int64
     ) {
         var attempt = attempts[id] ?? Attempt()
         attempt.wasLate = isLate(attempt, at: time)
         attempt.asked = nil
         attempt.answers.insert(outputs)
-        var unmarked = outputs
-        unmarked.marks = nil
-        if mayDropMarks { attempt.answers.insert(unmarked) }
         attempts[id] = attempt
     }
 
     /// Checks the outputs that a node shows for an ended task; returns the problem, if any.
-    ///
-    /// If `storesLogs` is false, some member runs an older version, so a task without files may
-    /// have no stored log.
-    package mutating func saw(_ status: TaskStatus, storesLogs: Bool, at time: Int64) -> String? {
+    package mutating func saw(_ status: TaskStatus, at time: Int64) -> String? {
         if status.isUnconfirmed { return foreignTrees(in: status, of: status.token) }
         let (known, committed) = (confirmed[status.id], status.outputs.committed)
         guard known ?? committed == committed else { return "another node showed other outputs" }
@@ -89,8 +81,7 @@ package struct OutputChecker: Sendable {
         if let problem = foreignTrees(in: status, of: token) { return problem }
         guard let token, isOwnOutcome(status, of: token),
             let attempt = attempts[ContainerID(task: status.id, token: token)], attempt.hasRun,
-            !attempt.answers.contains(status.outputs), !isLate(attempt, at: time),
-            status.spec.files != nil || storesLogs
+            !attempt.answers.contains(status.outputs), !isLate(attempt, at: time)
         else { return nil }
         return "the outputs of its attempt \(token) are missing"
     }

@@ -178,8 +178,6 @@ package struct Trace {
     private func code(of command: ImageStoreCommand) -> UInt64 {
         switch command {
         case .check(let digest): UInt64(digest.bytes[0]) << 8 | 71
-        case .read(let read, _, let offset): (read.value ^ offset) << 8 | 72
-        case .write(_, _, let chunk): (chunk.offset ^ UInt64(chunk.bytes.count)) << 8 | 73
         }
     }
 

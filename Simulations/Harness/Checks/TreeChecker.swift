@@ -8,8 +8,6 @@ struct TreeChecker {
     private var longAbsent: Set<Int> = []
     private var created: Set<ContainerID> = []
     private var withoutInputs: Set<TaskID> = []
-    /// Submissions that must be refused, each with the name of the member whose version is too old.
-    private var doomed: [RequestID: String] = [:]
 
     mutating func removed(_ tree: BlobDigest, at time: Int64) { lastRemovals[tree] = time }
 
@@ -43,14 +41,4 @@ struct TreeChecker {
 
     /// Whether an attempt at the task has failed for lack of its inputs.
     func lackedInputs(_ task: TaskID) -> Bool { withoutInputs.contains(task) }
-
-    /// Records that a submission must be refused, because `member` runs an older version.
-    mutating func mustRefuse(_ request: RequestID, because member: String) {
-        doomed[request] = member
-    }
-
-    /// Removes and returns the name of the node that is too old for this submission, if any.
-    mutating func takeOlderMember(for request: RequestID) -> String? {
-        doomed.removeValue(forKey: request)
-    }
 }

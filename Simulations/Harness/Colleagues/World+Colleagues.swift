@@ -22,7 +22,7 @@ struct ColleagueWorkload {
 
     /// Decides whether the run has accounts.
     mutating func draw(for scenario: Scenario) {
-        isOn = scenario.features >= .release7 && random.happens(scenario.accountChance)
+        isOn = random.happens(scenario.accountChance)
     }
 
     /// Makes some tasks run as their submitter.

@@ -6,7 +6,7 @@ import NodeInspection
 extension World {
     /// Decides whether the run has data sets.
     func planData() {
-        data.isOn = scenario.features >= .release6 && data.random.happens(scenario.dataChance)
+        data.isOn = data.random.happens(scenario.dataChance)
         if data.isOn { queue.insert(.client(.changeData), at: now) }
     }
 
@@ -18,9 +18,7 @@ extension World {
         queue.insert(.client(.changeData), at: now + pause.nanoseconds)
         let present = machines.filter { !absentees.contains($0.index) }
         let asked = present[data.random.index(below: present.count)]
-        guard let node = asked.node, node.isMember, asked.frozenUntil <= now,
-            features(of: asked) >= .release6
-        else { return }
+        guard let node = asked.node, node.isMember, asked.frozenUntil <= now else { return }
         let isKnown = present.contains {
             $0.node?.ask { $0.dataSets.current(DataWorkload.lastingName) } != nil
         }

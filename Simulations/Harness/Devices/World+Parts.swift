@@ -36,7 +36,7 @@ struct PartWorkload {
 
     /// Decides whether the run has parts.
     mutating func draw(for scenario: Scenario) {
-        isOn = scenario.features >= .release7 && random.happens(scenario.partChance)
+        isOn = random.happens(scenario.partChance)
     }
 
     /// Sometimes gives a task or an array a part, in place of any whole GPUs.

@@ -23,9 +23,7 @@ extension World {
 
     /// Decides whether the run has drains.
     func planDrains() {
-        guard scenario.features >= .schedules, drains.random.happens(scenario.drainChance) else {
-            return
-        }
+        guard drains.random.happens(scenario.drainChance) else { return }
         drains.isForced = drains.random.happens(0.2)
         queue.insert(.client(.maintain), at: now)
     }

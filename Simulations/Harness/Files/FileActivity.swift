@@ -2,8 +2,6 @@
 package enum FileActivity: String, Sendable, CaseIterable {
     /// A task was acknowledged, and the number of disks with its inputs was checked.
     case inputsAcknowledged
-    /// A task with files was refused because some node's version was too old.
-    case refusedForOlderMember
     /// A task failed because no reachable node had its inputs.
     case inputsLost
     /// A tree was fetched from a peer.

@@ -9,7 +9,7 @@ struct FileWorkload {
     var library: TreeLibrary
     /// How much space each node's trees may take.
     private(set) var budgetBytes = FileWorkload.ampleBytes
-    /// Whether some nodes start with an old version that does not support task files.
+    /// Whether the cluster starts two releases behind, so that upgraded nodes refuse the others.
     private(set) var isRollingUpgrade = false
     /// Whether the run continues until all unneeded trees are deleted, which takes a minute.
     private(set) var awaitsCleanup = false
@@ -32,7 +32,7 @@ struct FileWorkload {
     /// Chooses at random the file settings that the scenario does not specify.
     mutating func draw(for scenario: Scenario) {
         let tightBytes = UInt64((12 + random.index(below: 12)) * TreeLibrary.sizeBytesMax)
-        let drawn = (random.happens(0.15), random.happens(0.2), random.happens(0.1))
+        let drawn = (random.happens(0.15), random.happens(0.1), random.happens(0.1))
         if scenario.isBudgetTight ?? drawn.0 { budgetBytes = tightBytes }
         isRollingUpgrade = scenario.isRollingUpgrade ?? drawn.1
         awaitsCleanup = scenario.awaitsCleanup ?? drawn.2

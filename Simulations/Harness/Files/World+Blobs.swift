@@ -21,15 +21,11 @@ enum BlobStep {
 extension World {
     /// Schedules the store's first report after a daemon starts.
     func openBlobs(of machine: Machine) {
-        guard features(of: machine) >= .files else { return }
         schedule(.open, on: machine, after: storeDelay(of: machine))
     }
 
     /// Checks a command of the core, and carries it out after a while.
     func perform(_ command: BlobCommand, of machine: Machine) {
-        guard features(of: machine) >= .files else {
-            return checker.fail("\(machine.name) has no blob store, but used it", at: now)
-        }
         if case .exempt(let bytes) = command { return machine.blobs.exemptBytes = bytes }
         var delay = storeDelay(of: machine)
         switch command {
@@ -88,7 +84,7 @@ extension World {
     /// Simulates corruption of a few or all of a machine's trees.
     func damageTrees(on machine: Machine) -> Bool {
         guard machine.frozenUntil <= now else { return false }
-        if machine.node != nil, features(of: machine) >= .files { sendInventory(of: machine) }
+        if machine.node != nil { sendInventory(of: machine) }
         let share = files.random.happens(0.3) ? 1 : 0.1
         let damaged = machine.blobs.inventory.filter { _ in files.random.happens(share) }
         guard !damaged.isEmpty else { return false }
@@ -119,9 +115,7 @@ extension World {
             reportUsage(of: machine)
         case .storeOutputs(let id, let files):
             let outputs = storeOutputs(of: id, hasFiles: files != nil, on: machine)
-            if !isStudy {
-                outputChecker.stored(outputs, of: id, at: now, mayDropMarks: isRollingUpgrade)
-            }
+            if !isStudy { outputChecker.stored(outputs, of: id, at: now) }
             if files != nil { folderStored(as: outputs, of: id, on: machine) }
             if scenario.losesPowerWhileStoring, isSafetyPhase, self.files.random.happens(0.1) {
                 rebootOne(machine)

@@ -10,7 +10,7 @@ extension World {
     /// Checks that each needed tree gets two copies and can be read through any node, and that
     /// unneeded trees are dropped.
     func auditFiles() {
-        guard checker.violation == nil, scenario.features >= .files else { return }
+        guard checker.violation == nil else { return }
         let repairTime = blobTiming.auditInterval + blobTiming.repairDelay + World.slack
         demand(within: repairTime) { missingCopy ?? missingData ?? untoldRemoval ?? untoldFolder }
         auditStart = now

@@ -14,31 +14,6 @@ extension World {
 
     // MARK: Submissions
 
-    /// Records that a submission must be refused if the receiving node knows of a node whose
-    /// version is too old for the task.
-    func noteSubmission(
-        _ request: RequestID, of spec: TaskSpec, as task: TaskID?, at machine: Machine
-    ) {
-        guard isBeyondOlderNodes(spec), let node = machine.node,
-            task.flatMap({ id in node.ask { $0.spec(of: id) } }) == nil
-        else { return }
-        let older = node.nodes(at: machine.clock.local(at: now)).first { member in
-            member.version == World.olderVersion && member.state != .left
-                && member.state != .evicted && !lostNodes.contains(member.id)
-        }
-        if let older { treeChecker.mustRefuse(request, because: older.name) }
-    }
-
-    /// Checks that a node refuses a task if it knows of a node whose version is too old for that
-    /// task.
-    func checkFeatureGate(_ request: RequestID, _ reply: NodeReply, by machine: Machine) {
-        guard let older = treeChecker.takeOlderMember(for: request) else { return }
-        guard case .submitted(let task, _) = reply else { return count(.refusedForOlderMember) }
-        checker.fail(
-            "\(machine.name) accepted task \(task) although it knew that \(older) is "
-                + "older", at: now)
-    }
-
     /// Checks that at least the acknowledged number of disks hold the tree now.
     func checkCopies(of tree: BlobDigest, _ copies: Int, by machine: Machine, asked: Int64) {
         guard asked > lastLoss, !treeChecker.wasRemoved(tree, since: asked) else { return }
@@ -114,7 +89,7 @@ extension World {
         }
         guard status.state.isTerminal else { return }
         let isFirst = !status.isUnconfirmed && outputChecker.outputs(of: status.id) == nil
-        if let problem = outputChecker.saw(status, storesLogs: !files.isRollingUpgrade, at: now) {
+        if let problem = outputChecker.saw(status, at: now) {
             checker.fail(
                 "task \(status.id) is \(status.state.rawValue) on \(machine.name), but \(problem)",
                 at: now)

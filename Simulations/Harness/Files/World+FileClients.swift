@@ -22,7 +22,7 @@ extension World {
     ///   retry.
     func upload(for number: Int, to machine: Machine) -> Bool {
         let job = clients.jobs[number]
-        guard let first = job.uploads.first, features(of: machine) >= .files else { return true }
+        guard let first = job.uploads.first else { return true }
         // Sometimes skip the upload. The node must then refuse the task, unless it has the tree.
         if isSafetyPhase, files.random.happens(0.05) {
             // Make the daemon load its blob store even without an upload. A real client triggers
@@ -43,16 +43,14 @@ extension World {
         return false
     }
 
-    /// Whether a node may refuse a task because an upload is missing or a peer's version is too
-    /// old.
+    /// Whether a node may refuse a task because an upload is missing.
     func mayRefuse(_ job: Job, by machine: Machine, asked: Int64) -> Bool {
-        isBeyondOlderNodes(job.spec)
-            || job.uploads.contains { machine.blobs.storedSince($0.digest) ?? .max >= asked }
+        job.uploads.contains { machine.blobs.storedSince($0.digest) ?? .max >= asked }
     }
 
     /// Requests a snapshot of an unfinished task, or reads an ended task's results.
     func lookAtFiles(of number: Int) {
-        guard let machine = anyMember(), features(of: machine) >= .files else { return }
+        guard let machine = anyMember() else { return }
         let job = clients.jobs[number]
         if job.spec.array != nil || outputChecker.outputs(of: job.id) != nil {
             mayRelease(job, on: machine)

@@ -10,7 +10,7 @@ extension World {
     // MARK: The runner
 
     func followWork(_ command: ContainerCommand, on id: ContainerID, of machine: Machine) {
-        guard !isStudy, features(of: machine) >= .release6 else { return }
+        guard !isStudy else { return }
         switch command {
         case .create(let spec, _) where spec.files != nil: machine.blobs.preparedFolders.insert(id)
         case .remove where machine.blobs.folders[id] != nil:

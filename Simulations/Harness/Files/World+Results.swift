@@ -22,9 +22,7 @@ extension World {
 
     /// Sometimes marks the results of a task or of an array's ended chunks as fetched or discarded.
     func mayRelease(_ job: Job, on machine: Machine) {
-        guard job.hasFiles, features(of: machine) >= .release5, results.random.happens(0.35) else {
-            return
-        }
+        guard job.hasFiles, results.random.happens(0.35) else { return }
         var marking = ResultMarking(.discarded, of: job.id)
         var tasks = [job.id]
         if results.random.happens(0.8) {

@@ -31,7 +31,7 @@ extension World {
     func beginFetch(of root: BlobRoot, from peer: BlobPeer, on machine: Machine) {
         if has(root, on: machine) { return complete(root, on: machine) }
         guard let source = resident(of: peer.address), source.node != nil,
-            source.key.id == peer.node, features(of: source) >= .files,
+            source.key.id == peer.node,
             hosts.connects(machine.index, to: source.index, at: peer.address)
         else { return end(root, .peerFailed("connection refused"), on: machine) }
         let isSlow = isSafetyPhase && files.random.happens(0.2)

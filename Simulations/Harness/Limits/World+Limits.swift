@@ -10,8 +10,6 @@ struct LimitWorkload {
     var keptUntil: Int64?
     /// The submissions that exceed a limit, and so must be refused.
     var excessive: Set<RequestID> = []
-    /// Whether the admin also limits the time of `timedSubmitter`'s tasks.
-    var limitsTime = false
     /// For each claim, the limit of memory that its node knew at the grant.
     var memoryAtGrant: [ContainerID: UInt64?] = [:]
 
@@ -25,7 +23,7 @@ struct LimitWorkload {
 
     /// Draws a change of one or two limits, to values low enough to make tasks wait.
     mutating func drawChange() -> LimitChange {
-        if limitsTime, random.happens(0.25) {
+        if random.happens(0.25) {
             let kind: LimitKind = random.happens(0.7) ? .timeout : .defaultTimeout
             let hours = UInt64(1 + random.index(below: 4))
             return LimitChange(submitter: Self.timedSubmitter, [kind: .atMost(hours * 3_600)])
@@ -53,11 +51,10 @@ struct LimitWorkload {
 extension World {
     /// Decides whether the run has limits.
     func planLimits() {
-        limits.isOn = scenario.features >= .release3 && limits.random.happens(scenario.limitChance)
+        limits.isOn = limits.random.happens(scenario.limitChance)
         guard limits.isOn else { return }
         queue.insert(.client(.changeLimits), at: now)
-        limits.limitsTime = scenario.features >= .release7 && !isRollingUpgrade
-        for hours in 0..<6 where limits.limitsTime {
+        for hours in 0..<6 {
             let due = now + limits.random.duration(upTo: scenario.safetyPhase).nanoseconds
             var spec = TaskSpec(command: ["sleep", "0.1"])
             spec.resources = Resources(cpuMillis: 50, memoryBytes: 16 << 20)

@@ -40,7 +40,7 @@ struct PauseWorkload {
 
     /// Decides whether the run has pauses.
     mutating func draw(for scenario: Scenario) {
-        guard scenario.features >= .release5, random.happens(scenario.pauseChance) else { return }
+        guard random.happens(scenario.pauseChance) else { return }
         share = [0.3, 0.7, 1][random.index(below: 3)]
         withoutFreezer = Set((0..<scenario.nodeCount).filter { _ in random.happens(0.1) })
         if random.happens(0.7) { nextOutage = scenario.leaseLength.nanoseconds }

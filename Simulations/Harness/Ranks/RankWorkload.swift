@@ -61,7 +61,7 @@ struct RankWorkload {
 
     /// Decides whether the run has multi-node tasks.
     mutating func draw(for scenario: Scenario) {
-        isOn = scenario.features >= .release3 && random.happens(scenario.rankChance)
+        isOn = random.happens(scenario.rankChance)
     }
 
     /// Turns some tasks into multi-node tasks; in many of them, each rank needs most of a node's

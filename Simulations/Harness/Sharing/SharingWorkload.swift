@@ -51,7 +51,7 @@ struct SharingWorkload {
 
     /// Decides whether the run has preemptible tasks.
     mutating func draw(for scenario: Scenario) {
-        isOn = scenario.features >= .release3 && random.happens(scenario.preemptionChance)
+        isOn = random.happens(scenario.preemptionChance)
         isLevel = random.happens(0.5)
     }
 

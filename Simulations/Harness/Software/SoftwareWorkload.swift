@@ -43,7 +43,7 @@ struct SoftwareWorkload {
 
     /// Decides whether tasks upload software, and draws the machines' architectures and files.
     mutating func draw(for scenario: Scenario) {
-        isOn = scenario.features >= .release3 && random.happens(scenario.softwareChance)
+        isOn = random.happens(scenario.softwareChance)
         guard isOn else { return }
         // Give one machine another architecture only if there are at least three, so that every
         // majority still has one that can run the software.

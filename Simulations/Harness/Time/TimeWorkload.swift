@@ -79,7 +79,7 @@ struct TimeWorkload {
     }
 
     /// Draws a schedule, and the times of its client's actions within `span` after `start`.
-    mutating func drawSchedule(_ zone: FastZone, from start: Int64, span: Duration, mayRepeat: Bool)
+    mutating func drawSchedule(_ zone: FastZone, from start: Int64, span: Duration)
         -> ScheduleLedger
     {
         let interval = pick([1, 1, 1, 2, 3, 10] as [Int64])
@@ -100,7 +100,7 @@ struct TimeWorkload {
         let addAt = time(0.2 * random.fraction())
         var ledger = ScheduleLedger(
             id: drawID(at: addAt), spec: spec, interval: interval, zone: zone,
-            repeats: isWildcard && mayRepeat)
+            repeats: isWildcard)
         ledger.addAt = addAt
         if random.happens(0.4) {
             let begin = 0.2 + 0.4 * random.fraction()

@@ -12,15 +12,14 @@ extension World {
 
     /// Randomly chooses the time zone, the schedules and the clock errors for the safety phase.
     func planTimedWork() {
-        guard scenario.hasTimedWork, scenario.features >= .schedules else { return }
+        guard scenario.hasTimedWork else { return }
         let (span, scale) = (scenario.safetyPhase, scenario.absenceScale)
         let zone = FastZone(
             from: trueTime, span: span + scenario.livenessLimit, early: span,
             periodMin: .seconds(1) * scale, using: &timed.random)
         timed.zone = zone
         for number in 0..<3 + timed.random.index(below: 3) {
-            var schedule = timed.drawSchedule(
-                zone, from: now, span: span, mayRepeat: scenario.features >= .release3)
+            var schedule = timed.drawSchedule(zone, from: now, span: span)
             if scenario.hasSmallDisks == true, number == 0 {
                 schedule.spec.files = TaskFiles(inputs: nil)
             }

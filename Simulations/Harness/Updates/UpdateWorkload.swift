@@ -63,8 +63,7 @@ struct UpdateWorkload {
     /// Seeds a separate generator, so that updates do not affect the run's other draws.
     init(_ scenario: Scenario) {
         random = SeededGenerator(seed: scenario.seed ^ 0x7570_6461_7465_2121)
-        let isDrawn = random.happens(scenario.updateChance)
-        isOn = isDrawn && scenario.features >= .release7
+        isOn = random.happens(scenario.updateChance)
     }
 
     /// Draws a change of one or two settings; time limits are about as long as tasks and faults.

@@ -40,9 +40,7 @@ extension World {
 
     /// Decides whether the run has messages, and sets the destinations before any fault.
     func planMessages() {
-        messages.isOn =
-            scenario.features >= .release7 && !isRollingUpgrade
-            && messages.random.happens(scenario.messageChance)
+        messages.isOn = messages.random.happens(scenario.messageChance)
         guard messages.isOn else { return }
         if machines.count > 2 {
             messages.offline = messages.random.index(below: 2 * machines.count)

@@ -17,7 +17,7 @@ struct RequeueWorkload {
     /// Seeds a separate generator, so that requeues do not affect the run's other draws.
     init(_ scenario: Scenario) {
         random = SeededGenerator(seed: scenario.seed ^ 0x7265_7175_6575_6521)
-        isOn = random.happens(scenario.requeueChance) && scenario.features >= .release8
+        isOn = random.happens(scenario.requeueChance)
     }
 }
 
@@ -30,7 +30,7 @@ extension World {
     /// Decides whether a task is a job that requeues itself.
     func planRequeues(of number: Int) {
         let spec = clients.jobs[number].spec
-        guard requeues.isOn, !isRollingUpgrade, spec.command[0] == "sleep", spec.array == nil,
+        guard requeues.isOn, spec.command[0] == "sleep", spec.array == nil,
             spec.ranks == nil, spec.checkpoint == nil, spec.timeout == nil, spec.attemptsMax == nil,
             spec.restart == .onNodeLoss, requeues.random.happens(RequeueWorkload.taskShare)
         else { return }

@@ -21,16 +21,13 @@ extension World {
         if job.spec.array == nil, job.spec.timeout == nil, updates.random.happens(0.6) {
             job.spec.timeout = .seconds(1) + updates.random.duration(upTo: .seconds(2))
         }
-        // While an older node is a member, a node drops the ceiling and refuses the other fields.
-        if !isRollingUpgrade {
-            job.spec.isHeld = updates.random.happens(0.1)
-            if updates.random.happens(0.1) { job.spec.firstSince = WallTime(milliseconds: 0) }
-            if let array = job.spec.array, array.parallelMax < array.chunkCount {
-                let width = array.parallelMax + UpdateWorkload.headroom
-                job.spec.parallelCeiling = UInt32(width)
-                arrayChecker.widen(job.id, array, to: width)
-                updates.highestThrottles[job.id] = array.parallelMax
-            }
+        job.spec.isHeld = updates.random.happens(0.1)
+        if updates.random.happens(0.1) { job.spec.firstSince = WallTime(milliseconds: 0) }
+        if let array = job.spec.array, array.parallelMax < array.chunkCount {
+            let width = array.parallelMax + UpdateWorkload.headroom
+            job.spec.parallelCeiling = UInt32(width)
+            arrayChecker.widen(job.id, array, to: width)
+            updates.highestThrottles[job.id] = array.parallelMax
         }
         clients.jobs[number] = job
         for _ in 0...updates.random.index(below: 3) {

@@ -58,6 +58,8 @@ package struct Counts: Sendable {
     package var idleMeasurements = 0
     /// Daemons that were started with another version.
     package var upgrades = 0
+    /// Packets from upgraded nodes to nodes that are two releases behind.
+    package var packetsToOlderNodes = 0
     /// Leases that ended before they were renewed.
     package var lapses = 0
     /// Runs in which a minority stayed down while the rest had to make progress.

@@ -87,7 +87,7 @@ final class Machine {
     /// Whether the daemon simulates a future version, which writes fields that the current version
     /// does not know.
     var isNewer = false
-    /// Whether the machine's daemon runs an older feature level, and awaits its upgrade.
+    /// Whether the machine's daemon is two releases behind, and awaits its upgrade.
     var isOlder = false
     /// Whether this machine ran from a copy of another's disk, and its daemon has stopped for good.
     var isEnded = false

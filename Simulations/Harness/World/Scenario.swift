@@ -53,8 +53,6 @@ package struct Scenario: Sendable {
     package var retention: Duration?
     /// The share of tasks that may outlive a lease, 0…1; `nil` draws it from the seed.
     package var longTaskShare: Double?
-    /// The nodes' feature level; `initial` has no files, stored logs or history cap.
-    package var features = FeatureLevel.current
     /// The multiplier for the default share of tasks that have files or write a log.
     package var fileScale = 1.0
     /// Whether the blob budget is so small that nodes must drop some trees; `nil` decides at
@@ -63,8 +61,8 @@ package struct Scenario: Sendable {
     /// Whether disks are so small that nodes must delete unfetched results; `nil` decides at
     /// random.
     package var hasSmallDisks: Bool?
-    /// Whether some nodes start at `FeatureLevel.initial` and upgrade later; `nil` decides at
-    /// random.
+    /// Whether the cluster starts two releases behind, and is upgraded first node by node and then
+    /// as a whole; `nil` decides at random.
     package var isRollingUpgrade: Bool?
     /// Whether the run continues until nodes have deleted all unneeded trees; `nil` decides at
     /// random.

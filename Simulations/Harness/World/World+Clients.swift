@@ -17,12 +17,9 @@ extension World {
     func note(_ id: RequestID, _ request: NodeRequest, at machine: Machine) {
         switch request {
         case .submit(let spec, let task, _):
-            noteSubmission(id, of: spec, as: task, at: machine)
             noteDependent(id, spec, as: task, at: machine)
             noteLimit(on: id, spec, as: task, at: machine)
             noteArchitectures(for: task, at: machine)
-        case .schedule(.add(let spec, let task, _, _)):
-            noteSubmission(id, of: spec, as: task, at: machine)
         case .cancelMatching(let filter, let submitter, _):
             noteBulkCancel(id, filter, of: submitter, at: machine)
         default: break
@@ -129,7 +126,6 @@ extension World {
                 "\(machine.name) answered request \(request.value) (\(entry.purpose)) late, after "
                     + "\(Trace.seconds(wait)) s", at: now)
         }
-        checkFeatureGate(request, reply, by: machine)
         checkParentsKnown(request, reply, by: machine)
         checkLimit(on: request, reply, by: machine)
         // Ignore an evicted node's reply: its peers ignore that node, so the client retries

@@ -74,7 +74,6 @@ extension World {
             configuration.history.countMax = cap.countMax
             configuration.history.keptAtLeast = cap.keptAtLeast
         }
-        configuration.features = features(of: machine)
         configuration.version = version(of: machine)
         if machine.isNewer { configuration.newerFields = World.newerFields }
         scenario.mutation?.apply(to: &configuration)
@@ -102,38 +101,6 @@ extension World {
     /// A machine's node name; a duplicate has its original's name.
     private func nodeName(of machine: Machine) -> String {
         machines.first { $0.key.id == machine.key.id }?.name ?? machine.name
-    }
-
-    /// The version string of a machine's daemon.
-    func version(of machine: Machine) -> String {
-        machine.isOlder ? World.olderVersion : machine.isNewer ? "next" : SoftwareVersion.text
-    }
-
-    /// The version string of a daemon with a lower feature level.
-    static let olderVersion = "previous"
-
-    /// The feature level of a machine's daemon.
-    func features(of machine: Machine) -> FeatureLevel {
-        guard machine.isOlder else { return scenario.features }
-        return files.isRollingUpgrade ? .initial : .files
-    }
-
-    /// Whether some nodes start with an older version.
-    var isRollingUpgrade: Bool { files.isRollingUpgrade || arrays.isRollingUpgrade }
-
-    /// Whether a task needs a feature that the nodes with the older version lack.
-    func isBeyondOlderNodes(_ spec: TaskSpec) -> Bool {
-        if spec.notBefore != nil || spec.scheduleRole != nil || spec.software != nil {
-            return isRollingUpgrade
-        }
-        if spec.onPartition == .pause || !spec.data.isEmpty { return isRollingUpgrade }
-        if spec.checkpoint != nil || spec.isPreemptible || spec.ranks != nil {
-            return isRollingUpgrade
-        }
-        if spec.array != nil || !spec.dependencies.isEmpty || !spec.constraints.isEmpty {
-            return isRollingUpgrade
-        }
-        return spec.files != nil && files.isRollingUpgrade
     }
 
     /// The extra fields that the next version writes into records.

@@ -5,8 +5,7 @@ import Model
 extension World {
     /// Performs a node's command on its machine's image store.
     func perform(_ command: ImageStoreCommand, of machine: Machine) {
-        let event = machine.images.perform(
-            command, library: library, isFull: machine.disk.isFull)
+        let event = machine.images.perform(command)
         let delay = random.disks.nanoseconds(machine.syncMin, machine.syncMax)
         queue.insert(
             .tell(machine.index, instance: machine.instance, .image(event)), at: now + delay)
@@ -63,14 +62,12 @@ extension World {
                 + "disks hold it", at: now)
     }
 
-    /// Describes the problem if upgraded nodes have the same version of an image name, but
+    /// Describes the problem if nodes have the same version of an image name, but
     /// different owners for it.
     var unsettledImageOwners: String? {
-        let upgraded = machines.filter {
-            !absentees.contains($0.index) && features(of: $0) >= .schedules
-        }
+        let present = machines.filter { !absentees.contains($0.index) }
         for image in library.images {
-            let entries = upgraded.compactMap { $0.node?.image(named: image.name) }
+            let entries = present.compactMap { $0.node?.image(named: image.name) }
             guard let owned = entries.first(where: { $0.owner != nil }) else { continue }
             if entries.contains(where: {
                 ($0.stamp, $0.node) == (owned.stamp, owned.node) && $0 != owned

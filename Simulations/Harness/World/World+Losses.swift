@@ -4,13 +4,13 @@ import Lock
 import Model
 import NodeInspection
 
-/// Simulates lost disks, disk rollbacks, and changes of a daemon's version.
+/// Simulates lost disks and disk rollbacks.
 extension World {
     /// The minimum nanoseconds between disk losses, so that a lost voter can be replaced.
     private static let lossPause = 20e9
 
     var mayLoseDisk: Bool {
-        machines.count > 3 && !isCopyAround && !isAnybodyLeaving
+        machines.count > 3 && !isCopyAround && !isAnybodyLeaving && !isAnyOlder
             && machines.allSatisfy { $0.node?.isMember == true && $0.frozenUntil <= now }
             && lastWipe.map { Double(now - $0) > World.lossPause * scenario.absenceScale } ?? true
             && areVotersSeated
@@ -40,9 +40,8 @@ extension World {
     /// Wipes a machine's disk, and gives it a new node key.
     func lose(_ machine: Machine) {
         let old = machine.key.id
-        // Plan to `forget` the node unless it has left. A node with an older version is forgotten
-        // even then, since peers that missed its leave would otherwise keep new features disabled.
-        if !machine.hasLeft || machine.isOlder { lostNodes.append(old) }
+        // Plan to `forget` the node unless it has left.
+        if !machine.hasLeft { lostNodes.append(old) }
         lastLoss = now
         machine.disk.wipe()
         machine.backup = nil
@@ -90,28 +89,4 @@ extension World {
 
     /// The fault-free time after a rollback, in nanoseconds.
     private static let calm = 3e9
-
-    /// Restarts a daemon with a different version, as an upgrade or a downgrade.
-    func upgrade(_ machine: Machine) -> Bool {
-        guard machine.pausedUntil <= now, mayBeAbsent(machine) else { return false }
-        crash(machine)
-        if machine.isOlder { machine.isOlder = false } else { machine.isNewer.toggle() }
-        counts.upgrades += 1
-        trace.note("\(machine.name) has version \(version(of: machine))", at: now)
-        restart(machine, after: span(.milliseconds(20), .seconds(2)))
-        return true
-    }
-
-    /// Upgrades an older-version daemon after the faults, as soon as its machine is running.
-    func finishUpgrade(of machine: Machine) {
-        guard machine.isOlder else { return }
-        guard machine.pausedUntil < now else {
-            return queue.insert(.relief(.upgrade(machine.index)), at: machine.pausedUntil + 1)
-        }
-        crash(machine)
-        machine.isOlder = false
-        counts.upgrades += 1
-        trace.note("\(machine.name) has version \(version(of: machine))", at: now)
-        restart(machine, after: 0)
-    }
 }

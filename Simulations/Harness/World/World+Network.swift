@@ -14,6 +14,7 @@ extension World {
         guard let target = resident(of: address),
             hosts.passes(channel, from: machine.index, to: target.index, at: address, now: now)
         else { return }
+        checkRefusal(of: bytes, via: channel, from: machine, to: target)
         let packet = Packet(
             bytes: bytes, sender: machine.index, senderInstance: machine.instance,
             receiverInstance: target.instance)

@@ -78,7 +78,6 @@ extension World {
         ranks.draw(for: scenario)
         pauses.draw(for: scenario)
         colleagues.draw(for: scenario)
-        guard scenario.features >= .files else { return }
         files.draw(for: scenario)
         results.draw(for: scenario, isBudgetTight: files.isBudgetTight)
         // Tasks bring no software if the blob stores' budget is tight, since it would not fit.
@@ -88,17 +87,9 @@ extension World {
             clients.historyCap = (countMax: 2 + files.random.index(below: 40), keptAtLeast: short)
             clients.retention = .seconds(3_600)
         }
-        if scenario.features >= .arrays {
-            arrays.draw(for: scenario, hasOlderNodes: files.isRollingUpgrade)
-        }
-        if devices.isOn, !isRollingUpgrade { parts.draw(for: scenario) }
-        guard isRollingUpgrade else { return }
-        // Often start only one or two nodes on the older version, so that the upgrade tends to
-        // finish while faults are still being injected.
-        let olderCount = [1, 2, machines.count][files.random.index(below: 3)]
-        for machine in machines.shuffled(using: &files.random).prefix(olderCount) {
-            machine.isOlder = true
-        }
+        arrays.draw(for: scenario)
+        if devices.isOn { parts.draw(for: scenario) }
+        for machine in machines { machine.isOlder = files.isRollingUpgrade }
     }
 
     /// The share of tasks that need an image.
@@ -196,7 +187,7 @@ extension World {
         timed.delay(
             &job.spec, submitted: VirtualClock().wall(at: due), scale: scenario.absenceScale)
         assignSubmitter(to: &job)
-        if !isRollingUpgrade { colleagues.equip(&job.spec) }
+        colleagues.equip(&job.spec)
         switch clients.random.index(below: 6) {
         case 0: job.ack = .copies(1)
         case 1: job.ack = .copies(3)
@@ -245,9 +236,9 @@ extension World {
             let image = library.images[clients.random.index(below: library.images.count)]
             spec.rootfs = .image(image.name, nil)
         }
-        if scenario.features >= .files { files.equip(&spec, scale: scenario.fileScale) }
+        files.equip(&spec, scale: scenario.fileScale)
         software.equip(&spec, &files.library)
-        if scenario.features >= .release8, !isRollingUpgrade { software.equipSubmitter(of: &spec) }
+        software.equipSubmitter(of: &spec)
         data.equip(&spec)
         checkpoints.equip(&spec)
         return spec

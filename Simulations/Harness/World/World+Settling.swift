@@ -103,9 +103,6 @@ extension World {
         {
             return true
         }
-        // An absent node may still be listed with an older version, so that the cluster refuses
-        // tasks that need newer features.
-        if !job.isAcknowledged, isBeyondOlderNodes(job.spec) { return true }
         return !job.isAcknowledged && isCollecting
             && job.machine.map { absentees.contains($0) } ?? false
     }

@@ -13,7 +13,7 @@ extension World {
     ///
     /// Both are derived from the job's ID, so that no other random draw changes.
     func assignSubmitter(to job: inout Job) {
-        guard scenario.features >= .schedules, !scenario.seed.isMultiple(of: 4) else { return }
+        guard !scenario.seed.isMultiple(of: 4) else { return }
         var random = SeededGenerator(seed: job.id.value.low)
         job.spec.submitter = World.submitters[random.index(below: World.submitters.count)]
         job.spec.priority = World.priorities[random.index(below: World.priorities.count)]

@@ -4,8 +4,7 @@ import NodeInspection
 
 /// Checks the factor by which nodes multiply their steal delays.
 extension World {
-    /// Checks that a node which has asked for claims has waited as long as its steal factor says,
-    /// and that it knows of no member that cannot do the same.
+    /// Checks that a node which has asked for claims has waited as long as its steal factor says.
     func checkStealFactor(of machine: Machine) {
         guard let node = machine.node, case let factor = node.ask({ $0.stealFactor }), factor > 1
         else { return }
@@ -19,15 +18,6 @@ extension World {
             guard let since = claim.since, local + .milliseconds(1) < since + wait else { continue }
             checker.fail(
                 "\(machine.name) asked for \(claim.task) too early for a steal factor of \(factor)",
-                at: now)
-        }
-        guard isRollingUpgrade else { return }
-        for member in node.nodes(at: local)
-        where member.version == World.olderVersion && member.state == .alive
-            && !lostNodes.contains(member.id)
-        {
-            checker.fail(
-                "\(machine.name) has a steal factor of \(factor) beside the older \(member.name)",
                 at: now)
         }
     }

@@ -108,7 +108,7 @@ package struct Drain: Sendable {
         let askers = store.takeDone()
         guard !askers.isEmpty else { return actions }
         let report = report(context)
-        return actions + askers.map { $0.answer(report, context.membership) }
+        return actions + askers.map { $0.answer(report) }
     }
 
     /// Gossips new metadata, together with the drain state.

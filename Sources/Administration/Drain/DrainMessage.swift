@@ -1,11 +1,11 @@
 import Messaging
 import Model
 
-/// A drain message between nodes with `FeatureLevel.schedules`; delivery is unreliable.
+/// A drain message between nodes; delivery is unreliable.
 enum DrainMessage: Equatable {
     /// A client's command for the receiver; repeated under the same number until it is answered.
     case command(UInt64, DrainCommand)
-    /// The reply to a command; the report's `unsaved` list requires `FeatureLevel.release4`.
+    /// The reply to a command.
     case report(UInt64, DrainReport)
     case refusal(UInt64, Refusal)
 
@@ -105,7 +105,7 @@ extension DrainReport.Unsaved {
 }
 
 extension Action {
-    /// Sends a message to a peer, which must have `FeatureLevel.schedules`.
+    /// Sends a message to a peer.
     static func send(drain message: DrainMessage, to peer: NodeID) -> Action {
         .send(.drain(message.encoded[...]), to: peer)
     }

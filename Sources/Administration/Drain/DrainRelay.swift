@@ -95,13 +95,7 @@ package struct DrainRelay: Sendable {
                 .conflict,
                 "\(node) is down, and keeps its drain state on its own disk; start its daemon (with "
                     + "--no-tasks if it must take no task), and repeat the command")
-        case .alive, .suspect:
-            guard member.metadata.features < .schedules else { return nil }
-            return Refusal(
-                .conflict,
-                "\(node) runs an older version (\(member.metadata.release)) that can't be drained; "
-                    + "upgrade it first (its tasks survive the restart), or run 'daemon leave' "
-                    + "on it")
+        case .alive, .suspect: return nil
         }
     }
 }

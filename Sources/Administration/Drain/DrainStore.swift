@@ -137,15 +137,10 @@ package struct DrainStore: Sendable {
 }
 
 extension DrainStore.Asker {
-    func answer(_ report: DrainReport, _ membership: Membership) -> Action {
+    func answer(_ report: DrainReport) -> Action {
         switch self {
         case .client(let request): return .reply(request, .drain(report))
         case .peer(let node, let number):
-            var report = report
-            // Omit `unsaved`, which older nodes can't decode; its tasks are also in `unmovable`.
-            if membership.member(node)?.metadata.features ?? .initial < .release4 {
-                report.unsaved = []
-            }
             return .send(drain: .report(number, report), to: node)
         }
     }

@@ -52,20 +52,19 @@ extension NodeConfiguration {
         var metadata = NodeMetadata(
             name: name, version: version, capacity: capacity, labels: labels,
             isEligible: takesTasks, profile: profile)
-        metadata.features = features
         (metadata.gpuSizes, metadata.usualIP) = (gpuSizes, usualIP)
-        if features >= .release3 { metadata.report = NodeAbilities(self).report }
-        if features >= .release4 { metadata.report?.options = options }
+        metadata.report = NodeAbilities(self).report
+        metadata.report?.options = options
         if metadata.encoded.count > NodeMetadata.sizeBytesMax - NodeOptions.headroomBytes {
             metadata.report?.options = nil
         }
         if !metadata.isWithinBounds { metadata.report?.grants = nil }
-        // If the metadata is too large, drop fields to make room for the labels and the feature
-        // level. Drop the timing profile first: it is only used for a warning.
+        // If the metadata is too large, drop fields to make room for the labels. Drop the timing
+        // profile first: it is only used for a warning.
         if !metadata.isWithinBounds { metadata.profile = nil }
         if !metadata.isWithinBounds { metadata.report = nil }
         if !metadata.isWithinBounds { (metadata.gpuSizes, metadata.usualIP) = ([], nil) }
-        for fault in faults where features >= .release5 { metadata.add(fault) }
+        for fault in faults { metadata.add(fault) }
         return metadata
     }
 }

@@ -49,10 +49,6 @@ extension Node {
 
     mutating func images(_ event: ImageEvent) {
         content.images.handle(event, at: now) { effects.append(.images($0)) }
-        if content.images.catalog.hasForeignImage, content.features.floor < .release8 {
-            perform(content.features.noteForeignImage())
-            membership.requiredFeatures = requiredFeatures
-        }
         drainEffects()
     }
 

@@ -28,7 +28,6 @@ extension Node {
                 emit(.persist(rows, tickets.issue(for: .data(ticket))))
             case .dataChanged:
                 perform(content.pinData(wall: wallTime, at: now))
-                membership.requiredFeatures = requiredFeatures
             case .replyHolders(let request, let holders):
                 emit(.reply(request, .treeHolders(holders.compactMap(blobPeer))))
             }
@@ -72,7 +71,7 @@ extension Node {
     }
 
     mutating func received(blobs bytes: [UInt8], from peer: NodeID) {
-        guard content.features.isEnabled, let message = try? BlobMessage(decoding: bytes) else {
+        guard let message = try? BlobMessage(decoding: bytes) else {
             return perform(.drop("malformed blob message"))
         }
         let actions: [Content.Action]
@@ -84,12 +83,7 @@ extension Node {
             actions = content.snapshots.received(message, from: peer, table, &queryCounter, at: now)
         case .storeAnswer(let id, let use): actions = content.survey.answered(id, by: peer, use)
         case .storeQuery(let id):
-            var own = content.trees.use(at: now)
-            let level = membership.member(peer)?.metadata.features ?? .initial
-            if min(level, configuration.features) < .release6 { own.dataRoomBytes = nil }
-            actions = [StoreSurvey.answer(id, to: peer, own)]
-        case .forgotten(let node, let incarnation):
-            actions = content.features.learnForgotten(node, incarnation: incarnation)
+            actions = [StoreSurvey.answer(id, to: peer, content.trees.use(at: now))]
         case .checkpointQuery, .checkpointAnswer, .partQuery, .partAnswer:
             return execute(.checkpoints(.received(message, from: peer)))
         }

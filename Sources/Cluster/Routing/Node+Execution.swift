@@ -67,8 +67,7 @@ extension Node {
             isQuorumLost: !isLeaseHeld && QuorumLoss(lock, membership) != nil,
             guardDeadline: executor.lease.guardDeadline,
             pressureReports: dispatcher.scheduler.stealer.reportCount,
-            storesLogs: content.features.isOpen(.files),
-            keepsMarks: content.features.isOpen(.release4), storedTrees: content.trees.stored)
+            storedTrees: content.trees.stored)
         (context.canPause, context.isPoweringOff) = (
             configuration.canPause, lifecycle.isPoweringOff
         )

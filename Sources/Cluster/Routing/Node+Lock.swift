@@ -78,12 +78,10 @@ extension Node {
 
     // MARK: Claims
 
-    /// Lets the steal delays follow the lock's speed, once every member can do so.
+    /// Lets the steal delays follow the lock's speed.
     mutating func followStealFactor() {
-        let mutation = configuration.mutation
-        lock.allowStealFactor(
-            content.features.isOpen(.release8) || mutation.isOn(.slowsBesideOlderNodes))
-        if !mutation.isOn(.ignoresStealFactor) { dispatcher.follow(stealFactor: lock.stealFactor) }
+        guard !configuration.mutation.isOn(.ignoresStealFactor) else { return }
+        dispatcher.follow(stealFactor: lock.stealFactor)
     }
 
     private mutating func granted(_ claim: ContainerID, _ session: SessionID, _ count: AttemptCount)
@@ -191,7 +189,7 @@ extension Node {
 
     /// If this node is the leader, drops the claims of paused attempts whose patience has run out.
     mutating func dropPausedClaims() {
-        guard lock.isLeader, content.features.floor >= .release5 else { return }
+        guard lock.isLeader else { return }
         let drops = Patience(table, membership, lock, clock.wall)
             .drops(
                 lock, dispatcher.arrays, dispatcher.scheduler.holders,
@@ -206,7 +204,6 @@ extension Node {
 
     /// Frees the tasks of a node declared gone, and notifies peers so that they retry promptly.
     private mutating func forgotten(_ node: NodeID) {
-        perform(content.features.forget(node))
         let tasks = dispatcher.scheduler.holders.tasks(of: node)
         guard let highest = tasks.compactMap({ table.record($0)?.latestAttempt?.token }).max()
         else { return }

@@ -40,8 +40,10 @@ extension Node {
         case .duplicateRefused(let address):
             troubleWatch.duplicateRefused(at: now)
             perform(.duplicateRejected(at: address))
-        case .olderJoinerRefused(let name, let release):
-            perform(.olderJoinerRefused(name, release: release))
+        case .olderJoinerRefused(let name, let version):
+            perform(.olderJoinerRefused(name, version: version))
+        case .olderNodeRefused(let name, let version):
+            perform(.olderNodeRefused(name, version: version))
         case .remoteJoinerRefused(let address):
             let own = (configuration.localIPs ?? []).map {
                 PeerAddress(ip: $0, port: configuration.advertise.port)
@@ -60,12 +62,6 @@ extension Node {
         case .lock(let bytes): lock(.received(Array(bytes), from: peer, via: channel))
         case .image(let bytes): images(.received(Array(bytes), from: peer))
         case .blobs(let bytes): received(blobs: Array(bytes), from: peer)
-        case .cancel where configuration.features < .arrays,
-            .limits where configuration.features < .release3,
-            .data where configuration.features < .release6,
-            .destinations where configuration.features < .release7,
-            .usageTotals where configuration.features < .release7:
-            perform(.drop("malformed payload"))
         case .cancel(let bytes):
             perform(dispatcher.received(cancel: Array(bytes), from: peer, table, at: now))
         case .clock(let bytes): perform(clock.received(Array(bytes), from: peer, at: now))
@@ -81,8 +77,7 @@ extension Node {
             perform(actions)
         case .usageQuery, .usageAnswer, .nodeUse, .signal, .signalAnswer, .execQuery, .execAnswer:
             let actions = executor.queries.received(
-                message, from: peer, with: membership.member(peer)?.metadata.features ?? .initial,
-                executor.supervisor, &queryCounter, clock.wall, at: now)
+                message, from: peer, executor.supervisor, &queryCounter, clock.wall, at: now)
             perform(actions)
         case .forgotten(let node, let token):
             perform(dispatcher.scheduler.forgotten(node, upTo: token, membership))
@@ -103,7 +98,7 @@ extension Node {
     /// Passes the member list to the other components.
     mutating func shareMembers() {
         let update = feed.update(from: membership)
-        shareFeatures(feed.peers ?? [])
+        sharePeers(feed.peers ?? [])
         if let peers = update.changedPeers {
             dispatcher.scheduler.peersChanged(peers)
             table(.peers(peers))
@@ -117,22 +112,11 @@ extension Node {
         perform(executor.logs.peersChanged(running: running, at: now))
     }
 
-    /// Gives each component the reachable peers that have the feature level it needs.
-    mutating func shareFeatures(_ peers: [NodeID]) {
-        perform(content.peersChanged(peers, membership, at: now))
-        perform(dispatcher.limits.peersChanged(content.features.peers(with: .release3), at: now))
-        perform(notifier.peersChanged(content.features.peers(with: .release7), at: now))
-    }
-
-    /// The lowest feature level that a joining node must support.
-    ///
-    /// Submitter limits raise it, since older nodes would ignore them.
-    var requiredFeatures: FeatureLevel {
-        let limits = dispatcher.ledger.limits
-        let needed = max(
-            limits.hasTimeRows ? .release7 : limits.isInForce ? .release3 : .initial,
-            content.trees.index.requiredFeatures, content.features.floor)
-        return min(needed, configuration.features)
+    /// Gives the reachable peers to the components that replicate registers and trees.
+    mutating func sharePeers(_ peers: [NodeID]) {
+        perform(content.peersChanged(peers, at: now))
+        perform(dispatcher.limits.peersChanged(peers, at: now))
+        perform(notifier.peersChanged(peers, at: now))
     }
 
     // MARK: Sending

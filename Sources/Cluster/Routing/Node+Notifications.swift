@@ -17,8 +17,8 @@ extension Node {
 
     var notifyContext: NotifyContext {
         NotifyContext(
-            table, content.features, dispatcher.ring,
-            nodeName: configuration.name, hasLease: lock.mayAcquire, wall: wallTime, at: now)
+            table, dispatcher.ring, nodeName: configuration.name, hasLease: lock.mayAcquire,
+            wall: wallTime, at: now)
     }
 
     mutating func keepNotifier() {

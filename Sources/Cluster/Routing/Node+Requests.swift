@@ -49,12 +49,6 @@ extension Node {
         case .usageTotals(let period): try surveyUsage(in: period, for: id)
         case .acceptGPUs(let node): acceptGPUs(of: node, for: id)
         case .nameImage(let name, let digest, let size, let author, let kind):
-            if kind != .amd64,
-                let refusal = content.features.refusal(
-                    of: .release8, to: "store images for \(kind)")
-            {
-                throw refusal
-            }
             images(
                 .name(
                     id, name, digest, sizeBytes: size, wall: wallTime, by: author,
@@ -73,9 +67,8 @@ extension Node {
             table(.markResults(marking, wall: wallTime))
             emit(.reply(id, .accepted))
         case .stores:
-            let peers = content.features.peers(with: .release5)
             let own = [self.id: content.trees.use(at: now)]
-            perform(content.survey.ask(peers, own: own, for: id, &queryCounter, at: now))
+            perform(content.survey.ask(content.peers, own: own, for: id, &queryCounter, at: now))
         case .snapshot(let task, let path):
             perform(
                 try content.snapshots.take(
@@ -128,8 +121,7 @@ extension Node {
             try executor.queries.stats(of: task, for: id, table, &queryCounter, at: now)
         case .nodeUse:
             executor.queries.use.report(
-                for: id, reachable: content.features.peers(with: .schedules), executor.supervisor,
-                at: now)
+                for: id, reachable: content.peers, executor.supervisor, at: now)
         case .useHistory(let node, let query):
             try executor.queries.useHistory(
                 of: node, query, for: id, membership, &queryCounter, clock.wall, at: now)

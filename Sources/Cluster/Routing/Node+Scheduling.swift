@@ -93,10 +93,7 @@ extension Node {
     }
 
     mutating func reviewRequeues() {
-        let isAllowed = content.features.isOpen(.release8)
-        perform(
-            executor.requeues.review(
-                executor.supervisor, roomIsWanted: roomIsWanted, isAllowed: isAllowed))
+        perform(executor.requeues.review(executor.supervisor, roomIsWanted: roomIsWanted))
     }
 
     mutating func reconsiderOpenTasks() { perform(dispatcher.reconsiderOpenTasks(replica.table)) }
@@ -105,9 +102,7 @@ extension Node {
     mutating func advanceArrays() {
         for _ in 0..<TaskArrays.stepsMax {
             let actions = dispatcher.arrays.step(
-                replica.table, dispatcher.scheduler, membership, lock, content.features, clock.wall,
-                at: now
-            )
+                replica.table, dispatcher.scheduler, membership, lock, clock.wall, at: now)
             guard let actions else { return }
             perform(actions)
         }
@@ -133,7 +128,7 @@ extension Node {
             &round, dispatcher.arrays, replica.table, membership, content,
             executor.supervisor.devices, at: now)
         { lock(close) }
-        if content.features.isOpen(.release6) { round.forbidOverlaps(replica.table) }
+        round.forbidOverlaps(replica.table)
         perform(round.request)
     }
 
@@ -152,13 +147,8 @@ extension Node {
             mutation: configuration.mutation, at: now)
     }
 
-    mutating func adoptLimits() {
-        dispatcher.adoptLimits(replica.table)
-        membership.requiredFeatures = requiredFeatures
-    }
-
     private mutating func limitsChanged() {
-        adoptLimits()
+        dispatcher.adoptLimits(replica.table)
         dispatcher.scheduler.wake()
         guard isRunning else { return }
         // Requeue the tasks of lost nodes, since new limits may put them in another queue.
@@ -168,7 +158,7 @@ extension Node {
 
     var clockPanel: ClockPanel {
         ClockPanel(
-            of: id, reachable: content.features.peers(with: .schedules), voters: lock.voters,
+            of: id, reachable: content.peers, voters: lock.voters,
             hasOtherMembers: !membership.isLastMember)
     }
 

@@ -60,26 +60,13 @@ extension Node {
         emit(.observe(.taskChanged(task)))
     }
 
-    /// Passes a task's record to the components that index it, such as those for trees, logs and
-    /// required features.
+    /// Passes a task's record to the components that index it, such as those for trees and logs.
     private mutating func index(_ task: TaskID) {
         perform(content.trees.taskChanged(task, replica.table, at: now))
         content.folders.taskChanged(task, replica.table)
         let record = table.record(task)
-        if let record {
-            executor.logs.taskChanged(record)
-            let isUpdated = record.updates?.changesSpec == true
-            perform(content.features.note(record.spec, isUpdated: isUpdated))
-            if record.spec.files != nil, record.lastRequeue != nil {
-                perform(content.features.noteRequeuedFiles())
-            }
-            // A node without a session may not know the members' versions yet.
-            if table.forbidsOverlap(of: record), lock.mayAcquire {
-                perform(content.features.noteForbiddenOverlap())
-            }
-        }
+        if let record { executor.logs.taskChanged(record) }
         executor.supervisor.taskChanged(task, record, at: now)
-        membership.requiredFeatures = requiredFeatures
         perform(dispatcher.index(task, replica.table, at: now))
         notifier.taskChanged(task, record)
         usageIndex.taskChanged(task, record)

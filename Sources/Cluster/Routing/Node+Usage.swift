@@ -22,8 +22,7 @@ extension Node {
 
     mutating func surveyUsage(in period: UsagePeriod, for request: RequestID) throws(Refusal) {
         let actions = try usageSurvey.ask(
-            content.features.peers(with: .release7), about: period,
-            own: [id: usage.usage(in: period)],
+            content.peers, about: period, own: [id: usage.usage(in: period)],
             for: request, number: queryCounter.next(), at: now)
         perform(actions)
     }

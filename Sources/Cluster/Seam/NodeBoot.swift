@@ -100,8 +100,6 @@ package struct NodeConfiguration: ReportSettings {
     package var logCopies: Int = 2
     /// The version of this software.
     package var version: String = SoftwareVersion.text
-    /// The advertised feature level; simulations lower it to act as an older version.
-    package var features = FeatureLevel.current
     /// Directories allowed for volumes and root file systems, as `client why` reports them.
     package var volumesAllowed: [String] = []
     /// The Linux capabilities that tasks may have besides the default ones, or `ALL`.

@@ -1,7 +1,7 @@
 package import Messaging
 package import Model
 
-/// A message that replicates the data sets between nodes with `FeatureLevel.release6`.
+/// A message that replicates the data sets between nodes.
 typealias DataMessage = RegisterMessage<DataVersion>
 
 /// One node's replica of the catalog of data sets, which is gossiped and stored on disk.

@@ -12,7 +12,7 @@ package struct ImageEntry: Hashable, Sendable {
     package var stamp: UInt64
     /// The node that made the change.
     package var node: NodeID
-    /// The submitter who made the change; `nil` if it came through an older node.
+    /// The submitter who made the change; `nil` if that was not recorded.
     package var owner: String?
     /// The architecture for which the image is built.
     package var architecture = Architecture.amd64
@@ -33,7 +33,7 @@ package struct ImageEntry: Hashable, Sendable {
         if architecture != other.architecture {
             return architecture.rawValue > other.architecture.rawValue
         }
-        // Older nodes relay an entry without its owner, so prefer the copy that has an owner.
+        // An entry may come without its owner, so prefer the copy that has an owner.
         guard let owner else { return false }
         return other.owner.map { owner > $0 } ?? true
     }
@@ -54,10 +54,6 @@ package struct ImageCatalog: RegisterMap, Hashable, Sendable {
     private var entries: [ImageName: ImageEntry] = [:]
     /// The XOR of all rows' hashes, for comparing catalogs.
     private(set) var fingerprint: UInt64 = 0
-    /// The fingerprint including owners; it equals `fingerprint` while no name has an owner.
-    private(set) var fingerprintWithOwners: UInt64 = 0
-    /// Whether a row has had another architecture than x86-64.
-    package private(set) var hasForeignImage = false
 
     /// The maximum number of image names, including removed ones.
     static let namesMax = 16_384
@@ -131,13 +127,12 @@ package struct ImageCatalog: RegisterMap, Hashable, Sendable {
     mutating func join(_ row: Row) -> Bool {
         if let known = entries[row.name] {
             guard row.entry.isNewer(than: known) else { return false }
-            toggleInFingerprints(Row(name: row.name, entry: known))
+            toggleInFingerprint(Row(name: row.name, entry: known))
         } else if isFull {
             return false
         }
         entries[row.name] = row.entry
-        if row.entry.architecture != .amd64 { hasForeignImage = true }
-        toggleInFingerprints(row)
+        toggleInFingerprint(row)
         return true
     }
 
@@ -147,10 +142,8 @@ package struct ImageCatalog: RegisterMap, Hashable, Sendable {
         entries[name].map { Row(name: name, entry: $0).writes } ?? []
     }
 
-    private mutating func toggleInFingerprints(_ row: Row) {
-        let bytes = row.encoded
-        fingerprint ^= RegisterGossip.hash(bytes)
-        fingerprintWithOwners ^= RegisterGossip.hash(bytes + (row.entry.owner ?? "").utf8)
+    private mutating func toggleInFingerprint(_ row: Row) {
+        fingerprint ^= RegisterGossip.hash(row.encoded + (row.entry.owner ?? "").utf8)
     }
 }
 

@@ -4,9 +4,11 @@ import Model
 /// Tracks image imports and pulls that wait for a second node to store the image and its name.
 ///
 /// Each wait polls the peers that should keep the image. Peers keep no state about a wait, so a
-/// lost message or a restarted peer costs only one polling interval. Nodes of older releases never
-/// answer.
+/// lost message or a restarted peer costs only one polling interval.
 struct ImageCopyWaits: Sendable {
+    /// Identifies one wait in the messages about it.
+    typealias ID = Serial<ImageCopyWaits>
+
     private struct Wait: Sendable {
         let request: RequestID
         let row: ImageCatalog.Row
@@ -19,7 +21,7 @@ struct ImageCopyWaits: Sendable {
         var interval = ImageCopyWaits.intervalMin
     }
 
-    private var waits: [ImageReadID: Wait] = [:]
+    private var waits: [ID: Wait] = [:]
 
     /// How many requests may wait for image copies at a time; further ones are answered at once.
     static let waitsMax = 256
@@ -37,7 +39,7 @@ struct ImageCopyWaits: Sendable {
 
     /// Starts a wait, whose first poll is due at once.
     mutating func add(
-        _ id: ImageReadID, for request: RequestID, _ row: ImageCatalog.Row, at now: Instant,
+        _ id: ID, for request: RequestID, _ row: ImageCatalog.Row, at now: Instant,
         emit: (ImageEffect) -> Void
     ) {
         guard let image = row.entry.digest, waits.count < ImageCopyWaits.waitsMax else {
@@ -68,7 +70,7 @@ struct ImageCopyWaits: Sendable {
 
     /// Handles a peer's reply, and ignores it if the wait has ended.
     mutating func answered(
-        _ id: ImageReadID, by peer: NodeID, isDone: Bool, fetchedBytes: UInt64, at now: Instant,
+        _ id: ID, by peer: NodeID, isDone: Bool, fetchedBytes: UInt64, at now: Instant,
         emit: (ImageEffect) -> Void
     ) {
         guard let wait = waits[id] else { return }

@@ -1,30 +1,8 @@
 package import Model
 
-/// The state of an image that is being received through peer messages, because the sender is too
-/// old for `FeatureLevel.files`.
-struct ChunkTransfer: Sendable {
-    var parts: [ImagePart] = []
-    /// The pending read request and its deadline.
-    var question: (read: ImageReadID, deadline: Instant)?
-    /// How many times this fetch has checked the local store for missing blobs while reading from
-    /// this peer.
-    var rounds = 0
-    /// How much the current source has sent, in bytes.
-    var receivedBytes: UInt64 = 0
-
-    /// How long a source may take for one chunk.
-    static let answerWait: Duration = .seconds(5)
-    /// The maximum number of checks for an image's missing blobs: one for the manifest, one for the
-    /// blobs that it lists, and a few more for damaged blobs.
-    static let roundsMax = 8
-    /// How many read requests from peers are served at a time; the rest must retry.
-    static let servingMax = 64
-}
-
-/// Fetches, stores and serves images.
+/// Fetches and stores images.
 ///
-/// `FetchQueue` picks the source peers. The driver transfers the blobs if the peer supports
-/// `FeatureLevel.files`.
+/// `FetchQueue` picks the source peers. The driver transfers the blobs.
 extension ImageReplica {
     // MARK: Fetching
 
@@ -43,12 +21,7 @@ extension ImageReplica {
     mutating func startTransfers(emit: (ImageEffect) -> Void) {
         while let step = fetches.nextStep(peers: peers) {
             switch step {
-            case .transfer(.image(let digest), let source) where blobPeers.contains(source):
-                emit(.fetch(digest, from: source))
-            case .transfer(.image(let digest), _):
-                // First check the store: an earlier source may have sent part of the image.
-                transfers[digest] = ChunkTransfer()
-                emit(.store(.check(digest)))
+            case .transfer(.image(let digest), let source): emit(.fetch(digest, from: source))
             case .exhausted(.image(let digest)):
                 giveUp(digest, fetches[.image(digest)]?.problem ?? FetchQueue.noHolder, emit: emit)
             case .transfer(.tree, _), .exhausted(.tree): break
@@ -59,60 +32,33 @@ extension ImageReplica {
     /// The driver has finished reading from one peer.
     mutating func fetched(_ digest: ImageDigest, _ result: FetchResult, emit: (ImageEffect) -> Void)
     {
-        guard fetches[.image(digest)]?.source != nil, transfers[digest] == nil else { return }
+        guard fetches[.image(digest)]?.source != nil else { return }
         switch result {
         case .complete: emit(.store(.check(digest)))
-        case .missing: nextSource(digest, problem: nil)
-        case .peerFailed(let problem): nextSource(digest, problem: problem)
+        case .missing: fetches.sourceFailed(.image(digest), problem: nil)
+        case .peerFailed(let problem): fetches.sourceFailed(.image(digest), problem: problem)
         case .storeFailed(let reason): giveUp(digest, reason, emit: emit)
         }
     }
 
-    mutating func store(
-        _ event: ImageStoreEvent, at now: Instant, emit: (ImageEffect) -> Void
-    ) {
+    mutating func store(_ event: ImageStoreEvent, emit: (ImageEffect) -> Void) {
         switch event {
         case .stock(let digest, .complete):
             complete.insert(digest)
             failures[digest] = nil
-            transfers[digest] = nil
             if fetches.remove(.image(digest)) != nil { emit(.ready(digest)) }
-        case .stock(let digest, .lacks(let parts)):
+        case .stock(let digest, .incomplete):
             complete.remove(digest)
-            lacks(digest, parts, at: now, emit: emit)
-        case .read(let read, let chunk):
-            guard let asker = serving.removeValue(forKey: read) else { return }
-            emit(.send(ImageMessage.answer(asker.read, chunk).encoded, to: asker.peer))
-        case .written(let image, let part, let result):
-            written(image, part, result, at: now, emit: emit)
+            guard let fetch = fetches[.image(digest)] else { return }
+            if fetch.lacksSources {
+                let sources = sources(of: digest)
+                fetches.offer(sources, for: .image(digest))
+            } else {
+                fetches.sourceFailed(.image(digest), problem: "its parts could not be assembled")
+            }
         case .dropped(let digest):
             complete.remove(digest)
         }
-    }
-
-    private mutating func lacks(
-        _ digest: ImageDigest, _ parts: [ImagePart], at now: Instant, emit: (ImageEffect) -> Void
-    ) {
-        guard let fetch = fetches[.image(digest)] else { return }
-        let unassembled = "its parts could not be assembled"
-        guard !parts.isEmpty, transfers[digest]?.rounds ?? 0 < ChunkTransfer.roundsMax else {
-            return giveUp(digest, unassembled, emit: emit)
-        }
-        if fetch.lacksSources {
-            let sources = sources(of: digest)
-            fetches.offer(sources, for: .image(digest))
-        } else if transfers[digest] != nil {
-            transfers[digest]?.parts = parts
-            transfers[digest]?.rounds += 1
-            ask(digest, at: now, emit: emit)
-        } else {
-            nextSource(digest, problem: unassembled)
-        }
-    }
-
-    private mutating func nextSource(_ digest: ImageDigest, problem: String?) {
-        transfers[digest] = nil
-        fetches.sourceFailed(.image(digest), problem: problem)
     }
 
     private mutating func giveUp(
@@ -120,80 +66,8 @@ extension ImageReplica {
     ) {
         if failures.count >= FetchQueue.countMax { failures = [:] }
         failures[digest] = reason
-        transfers[digest] = nil
         if fetches.remove(.image(digest))?.isNeeded == true {
             emit(.unavailable(digest, reason: reason))
-        }
-    }
-
-    // MARK: Chunks from older peers
-
-    /// Requests the image's next bytes from the current source peer.
-    private mutating func ask(
-        _ digest: ImageDigest, at now: Instant, emit: (ImageEffect) -> Void
-    ) {
-        guard let part = transfers[digest]?.parts.first,
-            let source = fetches[.image(digest)]?.source
-        else { return }
-        lastRead += 1
-        let read = ImageReadID(lastRead)
-        transfers[digest]?.question = (read, now + ChunkTransfer.answerWait)
-        let message = ImageMessage.ask(read, part.digest, offset: part.presentBytes)
-        emit(.send(message.encoded, to: source))
-    }
-
-    mutating func answered(
-        _ read: ImageReadID, _ chunk: ImageChunk?, by peer: NodeID, emit: (ImageEffect) -> Void
-    ) {
-        guard let (digest, transfer) = transfers.first(where: { $0.value.question?.read == read }),
-            fetches[.image(digest)]?.source == peer, let part = transfer.parts.first
-        else { return }
-        guard let chunk else { return nextSource(digest, problem: nil) }
-        let isEnd = chunk.offset + UInt64(chunk.bytes.count) == chunk.totalBytes
-        guard chunk.offset == part.presentBytes, chunk.totalBytes <= part.sizeBytesMax,
-            isEnd || !chunk.bytes.isEmpty
-        else { return nextSource(digest, problem: "a node sent data that is not part of it") }
-        let receivedBytes = transfer.receivedBytes + UInt64(chunk.bytes.count)
-        transfers[digest]?.question = nil
-        transfers[digest]?.receivedBytes = receivedBytes
-        fetches.progress(.image(digest), receivedBytes: receivedBytes)
-        emit(.store(.write(image: digest, part: part.digest, chunk)))
-    }
-
-    private mutating func written(
-        _ digest: ImageDigest, _ part: ImageDigest, _ result: ImageWriteResult, at now: Instant,
-        emit: (ImageEffect) -> Void
-    ) {
-        guard let transfer = transfers[digest], transfer.question == nil,
-            transfer.parts.first?.digest == part
-        else { return }
-        switch result {
-        case .stored(let next):
-            transfers[digest]?.parts[0].presentBytes = next
-            ask(digest, at: now, emit: emit)
-        case .finished:
-            transfers[digest]?.parts.removeFirst()
-            if transfer.parts.count == 1 {
-                emit(.store(.check(digest)))
-            } else {
-                ask(digest, at: now, emit: emit)
-            }
-        case .corrupt: nextSource(digest, problem: "a node sent corrupt data")
-        case .failed(let reason): giveUp(digest, reason, emit: emit)
-        }
-    }
-
-    /// Abandons the sources that have timed out or are unreachable.
-    mutating func abandonSilentSources(at now: Instant) {
-        for digest in transfers.keys.sorted() {
-            guard let question = transfers[digest]?.question,
-                let source = fetches[.image(digest)]?.source
-            else { continue }
-            if question.deadline <= now {
-                nextSource(digest, problem: "a node that has it did not answer")
-            } else if !peers.contains(source) {
-                nextSource(digest, problem: nil)
-            }
         }
     }
 
@@ -220,20 +94,5 @@ extension ImageReplica {
         where !complete.contains(digest) && fetches[.image(digest)] == nil && isKeeper(of: digest) {
             fetch(digest, isNeeded: false, emit: emit)
         }
-    }
-
-    // MARK: Serving
-
-    /// Serves a peer's request for a chunk.
-    mutating func serve(
-        _ read: ImageReadID, _ part: ImageDigest, _ offset: UInt64, to peer: NodeID,
-        emit: (ImageEffect) -> Void
-    ) {
-        guard serving.count < ChunkTransfer.servingMax else {
-            return emit(.dropped(reason: "too many image readings"))
-        }
-        lastRead += 1
-        serving[ImageReadID(lastRead)] = (peer, read)
-        emit(.store(.read(ImageReadID(lastRead), part: part, offset: offset)))
     }
 }

@@ -7,24 +7,19 @@ enum ImageMessage {
     case offer(fingerprint: UInt64)
     /// Rows of the sender's catalog; with `wantsYours`, the receiver replies with all of its own.
     case rows([ImageCatalog.Row], wantsYours: Bool)
-    /// Catalog rows that include their owners; only for nodes with `FeatureLevel.schedules`.
+    /// Catalog rows that include their owners.
     case ownedRows([ImageCatalog.Row], wantsYours: Bool)
-    /// Requests the bytes at `offset` in one of an image's blobs.
-    case ask(ImageReadID, ImageDigest, offset: UInt64)
-    /// The requested bytes; `nil` if the sender does not have the blob.
-    case answer(ImageReadID, ImageChunk?)
     /// Asks the receiver to store an image and its name, and to report progress.
     ///
     /// The request is repeated until the copy is complete.
-    case copy(ImageReadID, ImageCatalog.Row)
+    case copy(ImageCopyWaits.ID, ImageCatalog.Row)
     /// Whether the sender has stored the image and its name, and how much it has fetched so far.
-    case copied(ImageReadID, isDone: Bool, fetchedBytes: UInt64)
+    case copied(ImageCopyWaits.ID, isDone: Bool, fetchedBytes: UInt64)
 
+    /// The numbers 3 and 4 were used by earlier releases.
     private enum Kind: UInt8 {
         case offer = 1
         case rows = 2
-        case ask = 3
-        case answer = 4
         case copy = 5
         case copied = 6
         case ownedRows = 7
@@ -47,16 +42,6 @@ enum ImageMessage {
                 row.encode(into: &writer)
                 writer.string(row.entry.owner ?? "")
             }
-        case .ask(let read, let part, let offset):
-            writer.byte(Kind.ask.rawValue)
-            writer.varint(read.value)
-            part.encode(into: &writer)
-            writer.varint(offset)
-        case .answer(let read, let chunk):
-            writer.byte(Kind.answer.rawValue)
-            writer.varint(read.value)
-            writer.bool(chunk != nil)
-            chunk?.encode(into: &writer)
         case .copy(let wait, let row):
             writer.byte(Kind.copy.rawValue)
             writer.varint(wait.value)
@@ -90,18 +75,11 @@ enum ImageMessage {
                 return row
             }
             self = .ownedRows(rows, wantsYours: wantsYours)
-        case .ask:
-            let read = ImageReadID(try reader.varint())
-            let part = try ImageDigest(from: &reader)
-            self = .ask(read, part, offset: try reader.varint())
-        case .answer:
-            let read = ImageReadID(try reader.varint())
-            self = .answer(read, try reader.bool() ? try ImageChunk(from: &reader) : nil)
         case .copy:
-            let wait = ImageReadID(try reader.varint())
+            let wait = ImageCopyWaits.ID(try reader.varint())
             self = .copy(wait, try ImageCatalog.Row(from: &reader))
         case .copied:
-            let wait = ImageReadID(try reader.varint())
+            let wait = ImageCopyWaits.ID(try reader.varint())
             let isDone = try reader.bool()
             self = .copied(wait, isDone: isDone, fetchedBytes: try reader.varint())
         }
@@ -112,7 +90,7 @@ enum ImageMessage {
 extension ImageCatalog.Row {
     /// The disk writes that store the row.
     ///
-    /// The owner is stored under a separate key, which older Magpie versions skip.
+    /// The owner is stored under a separate key.
     var writes: [DurableWrite] {
         let key = Array(name.storedText.utf8)
         let plain = DurableWrite.put(.images, key: key, value: encoded)

@@ -57,19 +57,12 @@ package struct ImageReplica: Sendable {
     package let node: NodeID
     var random: SeededGenerator
     private var names: RegisterReplica<ImageCatalog>
-    /// The peers whose driver can transfer blobs; older peers send images in messages.
-    var blobPeers: [NodeID] = []
-    /// The peers whose Magpie version records who owns an image name.
-    var ownerPeers: Set<NodeID> = []
     /// The images that the store reported as complete.
     package var complete: Set<ImageDigest> = []
     var fetches = FetchQueue()
-    var transfers: [ImageDigest: ChunkTransfer] = [:]
-    /// The peers' read requests that are being served.
-    var serving: [ImageReadID: (peer: NodeID, read: ImageReadID)] = [:]
     /// Why the last fetch of an image failed, for at most `FetchQueue.countMax` images.
     package var failures: [ImageDigest: String] = [:]
-    var lastRead: UInt64
+    private var lastWait: UInt64
     private var copyWaits = ImageCopyWaits()
     var nextUpkeep: Instant?
 
@@ -90,7 +83,7 @@ package struct ImageReplica: Sendable {
     package init(node: NodeID, restored: DurableImage, seed: UInt64, at now: Instant) {
         self.node = node
         random = SeededGenerator(seed: seed)
-        lastRead = random.next() >> 16
+        lastWait = random.next() >> 16
         let rows = restored[.images].compactMap(ImageCatalog.Row.init(stored:))
         names = RegisterReplica(node: node, ImageCatalog(), restored: rows)
         nextUpkeep = now + ImageReplica.upkeepDelay
@@ -105,7 +98,6 @@ package struct ImageReplica: Sendable {
             // Sync image names at once, or a node that does not know an imported image's name might
             // replace that image with a pulled one.
             perform(names.peersChanged(peers), emit: emit)
-            abandonSilentSources(at: now)
             expectUpkeep(at: now)
         case .received(let bytes, let peer):
             guard let message = try? ImageMessage(decoding: bytes) else {
@@ -113,7 +105,7 @@ package struct ImageReplica: Sendable {
             }
             received(message, from: peer, at: now, emit: emit)
         case .store(let event):
-            store(event, at: now, emit: emit)
+            store(event, emit: emit)
         case .name(let request, let name, let digest, let sizeBytes, let wall, let author, let kind):
             if let refusal = author.flatMap({ catalog.refusal(ofChanging: name, by: $0) }) {
                 // Two users may pull the same image at once; the first keeps ownership.
@@ -129,8 +121,8 @@ package struct ImageReplica: Sendable {
             guard let row = catalog.resolve(name) else {
                 return emit(.refused(request, .noImage(name)))
             }
-            lastRead += 1
-            copyWaits.add(ImageReadID(lastRead), for: request, row, at: now, emit: emit)
+            lastWait += 1
+            copyWaits.add(ImageCopyWaits.ID(lastWait), for: request, row, at: now, emit: emit)
             copyWaits.poll(peers, at: now, emit: emit)
         case .need(let digest):
             fetch(digest, isNeeded: true, emit: emit)
@@ -160,13 +152,11 @@ package struct ImageReplica: Sendable {
         var next = names.nextOffer
         next.bringForward(to: nextUpkeep)
         next.bringForward(to: copyWaits.nextDeadline)
-        for transfer in transfers.values { next.bringForward(to: transfer.question?.deadline) }
         return next
     }
 
     private mutating func deadlineReached(at now: Instant, emit: (ImageEffect) -> Void) {
         perform(names.offerIfDue(at: now, using: &random), emit: emit)
-        abandonSilentSources(at: now)
         copyWaits.poll(peers, at: now, emit: emit)
         if let due = nextUpkeep, due <= now {
             nextUpkeep = catalog.count > 0 ? now + ImageReplica.upkeepInterval : nil
@@ -232,16 +222,12 @@ package struct ImageReplica: Sendable {
     ) {
         switch message {
         case .offer(let fingerprint):
-            guard fingerprint != self.catalogHash(for: peer) else { return }
+            guard fingerprint != catalog.fingerprint else { return }
             perform(names.tellAll(to: peer, wantsYours: true, at: now), emit: emit)
         case .rows(let rows, let wantsYours), .ownedRows(let rows, let wantsYours):
             learn(rows, from: peer, at: now, emit: emit)
             guard wantsYours else { return }
             perform(names.tellAll(to: peer, wantsYours: false, at: now), emit: emit)
-        case .ask(let read, let part, let offset):
-            serve(read, part, offset, to: peer, emit: emit)
-        case .answer(let read, let chunk):
-            answered(read, chunk, by: peer, emit: emit)
         case .copy(let wait, let row):
             copy(row, for: wait, of: peer, at: now, emit: emit)
         case .copied(let wait, let isDone, let fetchedBytes):
@@ -253,7 +239,7 @@ package struct ImageReplica: Sendable {
     /// Stores an image and its name at the request of a peer that waits for a second copy, and
     /// reports progress to that peer.
     private mutating func copy(
-        _ row: ImageCatalog.Row, for wait: ImageReadID, of peer: NodeID, at now: Instant,
+        _ row: ImageCatalog.Row, for wait: ImageCopyWaits.ID, of peer: NodeID, at now: Instant,
         emit: (ImageEffect) -> Void
     ) {
         guard let digest = row.entry.digest else { return }
@@ -273,10 +259,10 @@ package struct ImageReplica: Sendable {
         for output in outputs {
             switch output {
             case .offer(let peer):
-                let message = ImageMessage.offer(fingerprint: catalogHash(for: peer))
+                let message = ImageMessage.offer(fingerprint: catalog.fingerprint)
                 emit(.send(message.encoded, to: peer))
             case .rows(let rows, let wantsYours, let peer):
-                let hasOwners = ownerPeers.contains(peer) && rows.contains { $0.entry.owner != nil }
+                let hasOwners = rows.contains { $0.entry.owner != nil }
                 let message: ImageMessage =
                     hasOwners
                     ? .ownedRows(rows, wantsYours: wantsYours) : .rows(rows, wantsYours: wantsYours)
@@ -284,10 +270,6 @@ package struct ImageReplica: Sendable {
             case .persist(let writes, let ticket): emit(.persist(writes, ticket))
             }
         }
-    }
-
-    private func catalogHash(for peer: NodeID) -> UInt64 {
-        ownerPeers.contains(peer) ? catalog.fingerprintWithOwners : catalog.fingerprint
     }
 
     private mutating func learn(

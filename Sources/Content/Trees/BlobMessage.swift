@@ -2,7 +2,7 @@ package import Messaging
 package import Model
 package import Table
 
-/// A message about file trees, between nodes with `FeatureLevel.files`; delivery is not guaranteed.
+/// A message about file trees; delivery is not guaranteed.
 package enum BlobMessage: Equatable {
     /// Which of these trees do you store?
     case query(UInt64, [BlobDigest])
@@ -16,21 +16,18 @@ package enum BlobMessage: Equatable {
     case snapshotQuery(SnapshotID, ContainerID, path: String?)
     /// The snapshot, or why there is none; `nil` while it is being taken.
     case snapshotAnswer(SnapshotID, Result<FileTree, Refusal>?)
-    /// An operator declared that the given node, which runs an older release, is gone as of
-    /// `incarnation`.
-    case forgotten(NodeID, incarnation: UInt64)
-    /// Which checkpoints of this task do you know? Only for nodes with `FeatureLevel.release3`.
+    /// Which checkpoints of this task do you know?
     case checkpointQuery(UInt64, TaskID)
     /// The checkpoints that the sender's table has.
     case checkpointAnswer(UInt64, CheckpointRegister)
-    /// Rank 0's query for a rank's checkpoint folder. Only for nodes with `FeatureLevel.release4`.
+    /// Rank 0's query for a rank's checkpoint folder.
     case partQuery(PartQuery)
     case partAnswer(PartAnswer)
-    /// How full is your store? Only for nodes with `FeatureLevel.release5`.
+    /// How full is your store?
     case storeQuery(UInt64)
-    /// The sender's store usage; only nodes with `FeatureLevel.release6` get `dataRoomBytes`.
+    /// The sender's store usage.
     case storeAnswer(UInt64, StoreUse)
-    /// Serve a kept folder's files in place. Only for nodes with `FeatureLevel.release6`.
+    /// Serve a kept folder's files in place.
     case lendQuery(SnapshotID, ContainerID, path: String?)
 
     /// A tree that a peer is asked to keep.
@@ -60,6 +57,7 @@ package enum BlobMessage: Equatable {
 
     var isLending: Bool { if case .lendQuery = self { true } else { false } }
 
+    /// The numbers 7 and 13 were used by earlier releases.
     private enum Kind: UInt8 {
         case query = 1
         case storedTrees = 2
@@ -67,15 +65,13 @@ package enum BlobMessage: Equatable {
         case kept = 4
         case snapshotQuery = 5
         case snapshotAnswer = 6
-        case forgotten = 7
         case checkpointQuery = 8
         case checkpointAnswer = 9
         case partQuery = 10
         case partAnswer = 11
         case storeQuery = 12
-        case storeAnswer = 13
         case lendQuery = 14
-        case roomAnswer = 15
+        case storeAnswer = 15
     }
 }
 
@@ -112,9 +108,6 @@ extension BlobMessage: WireCodable {
         case .snapshotAnswer(let id, let result):
             begin(.snapshotAnswer, id.value)
             BlobMessage.encode(result, into: &writer)
-        case .forgotten(let node, let incarnation):
-            begin(.forgotten, incarnation)
-            node.encode(into: &writer)
         case .checkpointQuery(let id, let task):
             begin(.checkpointQuery, id)
             task.encode(into: &writer)
@@ -129,11 +122,11 @@ extension BlobMessage: WireCodable {
             answer.encode(into: &writer)
         case .storeQuery(let id): begin(.storeQuery, id)
         case .storeAnswer(let id, let use):
-            begin(use.dataRoomBytes == nil ? .storeAnswer : .roomAnswer, id)
+            begin(.storeAnswer, id)
             for bytes in [use.usedBytes, use.unfetchedBytes, use.budgetBytes, use.freeBytes] {
                 writer.varint(bytes)
             }
-            if let bytes = use.dataRoomBytes { writer.varint(bytes) }
+            writer.varint(use.dataRoomBytes)
         }
     }
 
@@ -164,18 +157,17 @@ extension BlobMessage: WireCodable {
                 ? .lendQuery(id, container, path: path) : .snapshotQuery(id, container, path: path)
         case .snapshotAnswer:
             self = .snapshotAnswer(SnapshotID(number), try BlobMessage.result(from: &reader))
-        case .forgotten: self = .forgotten(try NodeID(from: &reader), incarnation: number)
         case .checkpointQuery: self = .checkpointQuery(number, try TaskID(from: &reader))
         case .checkpointAnswer:
             self = .checkpointAnswer(number, try CheckpointRegister(from: &reader))
         case .partQuery: self = .partQuery(try PartQuery(round: number, from: &reader))
         case .partAnswer: self = .partAnswer(try PartAnswer(round: number, from: &reader))
         case .storeQuery: self = .storeQuery(number)
-        case .storeAnswer, .roomAnswer:
+        case .storeAnswer:
             var use = StoreUse(
                 usedBytes: try reader.varint(), unfetchedBytes: try reader.varint(),
                 budgetBytes: try reader.varint(), freeBytes: try reader.varint())
-            if kind == .roomAnswer { use.dataRoomBytes = try reader.varint() }
+            use.dataRoomBytes = try reader.varint()
             self = .storeAnswer(number, use)
         }
     }
@@ -217,7 +209,7 @@ extension BlobMessage: WireCodable {
 }
 
 extension TargetAction {
-    /// Sends a message to a peer, which must have `FeatureLevel.files`.
+    /// Sends a message to a peer.
     package static func send(blobs message: BlobMessage, to peer: NodeID) -> Self {
         .send(.blobs(message.encoded[...]), to: peer)
     }

@@ -135,7 +135,7 @@ package struct Snapshots: Sendable {
             return finish(id, .failure(Refusal(.unavailable, text)))
         }
         guard let holder = membership.member(query.holder), holder.state.isInReach,
-            holder.metadata.features >= .files, now - query.lastHeard < Snapshots.silenceMax
+            now - query.lastHeard < Snapshots.silenceMax
         else {
             let isGone = [.left, .evicted].contains(membership.member(query.holder)?.state)
             let text =
@@ -146,9 +146,8 @@ package struct Snapshots: Sendable {
                     : "does not answer; try again later")
             return finish(id, .failure(Refusal(.unavailable, text)))
         }
-        // An older node can't serve a kept folder in place, so request a snapshot, which uses disk.
         let message: BlobMessage =
-            query.isLending && holder.metadata.features >= .release6
+            query.isLending
             ? .lendQuery(id, query.container, path: query.path)
             : .snapshotQuery(id, query.container, path: query.path)
         return [

@@ -67,10 +67,6 @@ package struct TreeIndex: Sendable {
     private var unpaged: [TaskID: [Int: TaskID]] = [:]
     /// The tasks and arrays whose outputs an open task needs.
     private var needed: Set<TaskID> = []
-    /// The feature level that each task needs, unless it is the initial one.
-    private var levels = ShardedDictionary<TaskID, FeatureLevel>()
-    /// How many tasks need each of those levels.
-    private var levelCounts: [FeatureLevel: Int] = [:]
     /// The trees of the kept versions of data sets.
     private var dataSets: Set<BlobDigest> = []
     /// How many times each submitter's records reference each tree.
@@ -84,12 +80,6 @@ package struct TreeIndex: Sendable {
 
     init(mutation: NodeMutation?) {
         self.mutation = mutation
-    }
-
-    /// The feature level that a node needs for every task in the table, and for any data sets.
-    package var requiredFeatures: FeatureLevel {
-        guard dataSets.isEmpty else { return .release6 }
-        return levelCounts.filter { $0.value > 0 }.keys.max() ?? .initial
     }
 
     /// How a tree is referenced; `nil` if nothing references it.
@@ -149,7 +139,6 @@ package struct TreeIndex: Sendable {
     /// - Returns: The trees that became referenced or unreferenced.
     mutating func update(_ record: TaskRecord, _ table: TaskTable) -> [BlobDigest] {
         let (task, spec) = (record.id, record.spec)
-        raiseLevel(of: task, for: spec)
         if unclaimed.remove(task) != nil { claimParts(of: task, for: spec.submitter) }
         var changed = name(in: record, table)
         for sketch in spec.sketches { uses[sketch.tree]?.sketch = sketch }
@@ -172,7 +161,6 @@ package struct TreeIndex: Sendable {
     ///
     /// A chunk stays indexed until its result page arrives, which anti-entropy may send later.
     mutating func remove(_ task: TaskID, _ table: TaskTable) -> [BlobDigest] {
-        if let level = levels.removeValue(forKey: task) { levelCounts[level, default: 0] -= 1 }
         if let entry = entries[task], let number = entry.chunk, table.record(entry.owner) != nil,
             entry.references.contains(where: { $0.role != .inputs }),
             !table.isPaged(ChunkID(array: entry.owner, number: number)),
@@ -221,19 +209,6 @@ package struct TreeIndex: Sendable {
     }
 
     // MARK: Counting
-
-    private mutating func raiseLevel(of task: TaskID, for spec: TaskSpec) {
-        var level = spec.requiredFeatures
-        if !(FeatureLevel.schedules ... .release4).contains(level) {
-            let isLinked = spec.array != nil || !spec.dependencies.isEmpty
-            level = isLinked ? .arrays : spec.files != nil ? .files : .initial
-        }
-        let former = levels[task]
-        guard level > former ?? .initial else { return }
-        if let former { levelCounts[former, default: 0] -= 1 }
-        levels[task] = level
-        levelCounts[level, default: 0] += 1
-    }
 
     private mutating func name(in record: TaskRecord, _ table: TaskTable) -> [BlobDigest] {
         let found = TreeReference.all(in: record, table)

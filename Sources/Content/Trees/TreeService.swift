@@ -5,7 +5,7 @@ package import Table
 /// Fetches, locates, copies, repairs and evicts file trees.
 ///
 /// This type connects the components that hold the rules. A node without trees sets no timer and
-/// sends nothing. Only peers with `FeatureLevel.files` are asked.
+/// sends nothing.
 package struct TreeService: Sendable {
     /// A request to `TreeService`, from another component or from one of its own helpers.
     package enum Command {
@@ -64,7 +64,7 @@ package struct TreeService: Sendable {
     package private(set) var repair: TreeRepair
     private var eviction: ResultEviction
     private var data = DataCopies()
-    /// The reachable peers that have `FeatureLevel.files`.
+    /// The reachable peers.
     private var peers: [NodeID] = []
     /// The peers whose replicas don't count while this node hands over trees to leave or drain.
     private var avoided: [NodeID] = []
@@ -168,7 +168,7 @@ package struct TreeService: Sendable {
         stored[tree] != nil || fetches.isFetching(tree)
     }
 
-    /// Sets the reachable peers that have `FeatureLevel.files`.
+    /// Sets the reachable peers.
     mutating func peersChanged(_ peers: [NodeID], at now: Instant) -> [Action] {
         guard peers != self.peers else { return [] }
         self.peers = peers

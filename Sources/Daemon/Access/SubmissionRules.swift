@@ -18,50 +18,34 @@ struct SubmissionRules: Sendable {
     /// Converts a new task or schedule to a spec, with this node's default network and partition
     /// policy.
     ///
-    /// A default that some node is too old to support is skipped with a notice, so that upgrades do
-    /// not stop work. A resent request keeps the policy of the stored task with this `id`.
+    /// A resent request keeps the policy of the stored task with this `id`.
     func spec(of view: SpecView, id: String?) async throws -> (spec: TaskSpec, notices: [String]) {
         let requested = try view.spec()
         return try await driver.read { node in
             var (spec, notices) = (requested, [String]())
             if view.container.network == nil, spec.ranks == nil {
-                notices += Self.setNetwork(of: &spec, on: node)
+                spec.options.network = node.configuration.defaultNetwork
             }
-            notices += Self.settleOutputs(of: &spec, on: node)
+            notices += Self.settleOutputs(of: &spec)
             guard view.onPartition == nil, spec.patience == nil else {
                 return (spec, notices + Self.warnings(aboutPausing: spec, on: node))
             }
             if let stored = id.flatMap({ TaskID($0) }).flatMap(node.spec) {
                 spec.onPartition = stored.onPartition
             } else {
-                notices += Self.setPolicy(of: &spec, on: node)
+                let policy = node.configuration.defaultOnPartition
+                spec.onPartition = policy == .wait && spec.ranks != nil ? .pause : policy
             }
             return (spec, notices)
         }
     }
 
-    private static func setNetwork(of spec: inout TaskSpec, on node: Node) -> [String] {
-        let network = node.configuration.defaultNetwork
-        guard network == .none || node.isOpen(.release3) else {
-            return [
-                "the task has no network: --default-network outbound takes effect once every node "
-                    + "is upgraded"
-            ]
-        }
-        spec.options.network = network
-        return []
-    }
-
-    private static func settleOutputs(of spec: inout TaskSpec, on node: Node) -> [String] {
-        guard spec.checkpointsOutputs, spec.ranks != nil || !node.isOpen(.release8) else {
-            return []
-        }
+    private static func settleOutputs(of spec: inout TaskSpec) -> [String] {
+        guard spec.checkpointsOutputs, spec.ranks != nil else { return [] }
         spec.checkpointsOutputs = false
-        let cause =
-            spec.ranks == nil
-            ? "takes effect once every node is upgraded" : "does not apply to ranks"
         return [
-            "a new attempt will have only the checkpoint folders: --checkpoint-outputs \(cause)"
+            "a new attempt will have only the checkpoint folders: --checkpoint-outputs does not "
+                + "apply to ranks"
         ]
     }
 
@@ -73,16 +57,6 @@ struct SubmissionRules: Sendable {
             "node \(name) may take the task, and cannot pause it without the cgroup freezer: "
                 + "there an outage would kill it"
         ]
-    }
-
-    private static func setPolicy(of spec: inout TaskSpec, on node: Node) -> [String] {
-        var policy = node.configuration.defaultOnPartition
-        if policy == .wait, spec.ranks != nil { policy = .pause }
-        guard policy != .pause || node.isOpen(.release5) else {
-            return ["an outage would restart the task: tasks pause once every node is upgraded"]
-        }
-        spec.onPartition = policy
-        return []
     }
 
     /// Applies the access rules to a submission, retry or schedule, and returns the spec to store.

@@ -98,8 +98,7 @@ final class PeerBlobs: Sendable {
         return result
     }
 
-    /// Asks a peer for its progress on the tree; `nil` if the peer lacks the tree or runs too old a
-    /// version.
+    /// Asks a peer for its progress on the tree; `nil` if the peer lacks the tree.
     func news(from peer: BlobPeer, since cursor: UInt32) async throws -> TreeNews? {
         try await client.withConnection(to: peer.address, of: peer.node) { connection in
             try await connection.send([

@@ -87,10 +87,9 @@ struct LocalAPI {
 
     func rotateKey() async throws { try await send(.POST, APIPaths.keyRotation) }
 
-    /// Forces a new quorum; `nil` if the daemon is too old to report the outcome.
-    func recoverLock() async throws -> RecoveryView? {
-        let body = try await send(.POST, APIPaths.lockRecovery)
-        return try? decode(body) as RecoveryView
+    /// Forces a new quorum.
+    func recoverLock() async throws -> RecoveryView {
+        try decode(try await send(.POST, APIPaths.lockRecovery))
     }
 
     // MARK: Requests

@@ -71,18 +71,17 @@ struct RecoverLockCommand: AsyncParsableCommand {
     }
 
     /// The report after forcing a new quorum: the outcome, the remaining wait, and the next steps.
-    static func lines(about recovery: RecoveryView?) -> [String] {
-        let generation = recovery.map { " (generation \($0.generation))" } ?? ""
-        let wait = recovery?.secondsLeft.map { "for \($0) s, " } ?? ""
+    static func lines(about recovery: RecoveryView) -> [String] {
+        let wait = recovery.secondsLeft.map { "for \($0) s, " } ?? ""
         var lines = [
-            "forced a new quorum\(generation), with this node as its first voter",
+            "forced a new quorum (generation \(recovery.generation)), with this node as its first voter",
             "no task starts \(wait)until the leases of the lost quorum have expired; 'client why ID' "
                 + "counts down",
         ]
-        if let dead = recovery?.deadNodes, !dead.isEmpty {
+        if !recovery.deadNodes.isEmpty {
             lines.append(
                 "run 'client nodes evict NAME' for each node that will not return; dead now: "
-                    + TerminalText.escaped(dead.joined(separator: ", ")))
+                    + TerminalText.escaped(recovery.deadNodes.joined(separator: ", ")))
         }
         return lines
     }

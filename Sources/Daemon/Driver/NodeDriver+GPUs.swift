@@ -13,8 +13,7 @@ extension NodeDriver {
     {
         let nodes = try await read { $0.nodes(at: Self.now) }
         let awaited = nodes.filter {
-            $0.state == .alive && $0.features >= .release5
-                && $0.capacity.counts[ResourceCounts.gpu] > 0 && wanted($0)
+            $0.state == .alive && $0.capacity.counts[ResourceCounts.gpu] > 0 && wanted($0)
         }.map(\.id)
         for _ in 0..<Self.gpuLooksMax * (1 + nodes.count / 100) where !awaited.isEmpty {
             _ = try await request(.nodeUse)

@@ -56,6 +56,8 @@ enum Daemon {
         if !FileManager.default.fileExists(atPath: path) { try directory.checkRoom() }
         try directory.checkState(at: path)
         let logger = settings.logOutput.logger(level: settings.logLevel)
+        // Check this before the images and containers of a newer release are touched.
+        try DurableStore.checkFormat(path: "\(settings.dataDirectory)/state.sqlite")
         if let warning = DataMarks(directory: settings.dataDirectory).leave() {
             logger.warning("\(warning)")
         }

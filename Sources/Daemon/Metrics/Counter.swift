@@ -29,11 +29,11 @@ enum Counter: Hashable, Sendable {
         "bad join reply", "bad signature", "busy", "clone", "copy of an unknown log", "evicted",
         "foreign", "forged floor", "forged statement", "former boot", "join refused", "malformed",
         "malformed blob message", "malformed image message", "malformed payload",
-        "not a member yet", "not begun yet", "out of place", "oversize", "oversize own metadata",
-        "oversize to send", "own key under another boot", "own packet", "rate",
-        "refusal of another boot", "replay", "retired key", "too many calls",
-        "too many image readings", "too many log readings", "too many measurements", "unknown key",
-        "unknown sender", "unproven boot", "unreadable", "unreadable metadata", "wrong veil",
+        "not a member yet", "not begun yet", "old release", "out of place", "oversize",
+        "oversize own metadata", "oversize to send", "own key under another boot", "own packet",
+        "rate", "refusal of another boot", "replay", "retired key", "too many calls",
+        "too many log readings", "too many measurements", "unknown key", "unknown sender",
+        "unproven boot", "unreadable", "unreadable metadata", "wrong veil",
     ]
 
     /// The metric's name without prefix and unit.

@@ -61,11 +61,9 @@ struct ScheduleController: Sendable {
         let (expression, zone) = try read(
             ScheduleSpec(
                 cron: cron, zone: parameters.get("time_zone") ?? "UTC"))
-        if let refusal = try await driver.read({ $0.refusal(of: .schedules) }) { throw refusal }
-        let mayRepeat = try await driver.read { $0.isOpen(.release3) }
         let now = NodeDriver.wallTime
         let timetable = Timetable(
-            expression, in: zone, repeatsAfter: mayRepeat && expression.isWildcard ? now : nil)
+            expression, in: zone, repeatsAfter: expression.isWildcard ? now : nil)
         // Step by instant, not by local time: when clocks skip an hour, its runs merge into one.
         let times = sequence(first: now) { timetable.next(after: $0) }
         return try .json(times.dropFirst().prefix(Self.previewCount).map(Quantities.text))
@@ -87,7 +85,7 @@ struct ScheduleController: Sendable {
     func add(_ context: APIContext) async throws -> Response {
         let body: AddScheduleRequest = try await context.decode()
         let times = try body.schedule()
-        let (expression, zone) = try read(times)
+        let (_, zone) = try read(times)
         let (requested, defaults) = try await rules.spec(of: body.spec, id: body.id)
         var spec = try await rules.authorized(requested, for: context.caller)
         spec.schedule = times
@@ -103,16 +101,6 @@ struct ScheduleController: Sendable {
             Receipt(for: id, copies: copies, ack: body.ack, on: $0).notices
         }
         notices += defaults
-        let repeats = try await driver.read { $0.spec(of: id)?.schedule?.repeatsAfter != nil }
-        if expression.isWildcard, !repeats,
-            Timetable(expression, in: zone, repeatsAfter: nil)
-                .hasRepeatedMatch(after: NodeDriver.wallTime)
-        {
-            notices.append(
-                "this schedule will not run during the hour that repeats when clocks go back, "
-                    + "because some nodes run a version before 0.3.0; after upgrading them, remove "
-                    + "it and add it again")
-        }
         let reply = AddScheduleReply(
             schedule: try await view(of: id, for: context.caller), copies: copies,
             notice: notices.isEmpty ? nil : notices.joined(separator: "; "))

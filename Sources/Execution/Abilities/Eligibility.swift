@@ -12,8 +12,8 @@ package struct Eligibility: Sendable {
     private let capacity: Resources
     private let faults: [MachineFault]
     private let architecture: String?
-    /// This node's feature level; `nil` for a peer, whose supported fields are unknown.
-    private let features: FeatureLevel?
+    /// Whether the rules are this node's; which fields a peer understands is unknown.
+    private let isOwn: Bool
 
     /// The rules for this node.
     package init(_ configuration: some ExecutionSettings) {
@@ -21,7 +21,7 @@ package struct Eligibility: Sendable {
         (name, labels, capacity) = (
             configuration.name, configuration.labels, configuration.capacity
         )
-        features = configuration.features
+        isOwn = true
         faults = configuration.mutation.isOn(.ignoresMachineFaults) ? [] : configuration.faults
         architecture =
             configuration.mutation.isOn(.ignoresArchitecture) ? nil : abilities.architecture
@@ -30,7 +30,7 @@ package struct Eligibility: Sendable {
     private init(_ member: NodeMetadata, assuming assumption: Bool) {
         abilities = NodeAbilities(member, assuming: assumption)
         (name, labels, capacity) = (member.name, member.labels, member.capacity)
-        (features, faults) = (nil, member.report?.faults ?? [])
+        (isOwn, faults) = (false, member.report?.faults ?? [])
         architecture = abilities.architecture
     }
 
@@ -40,15 +40,11 @@ package struct Eligibility: Sendable {
     /// Every reason why this node can't run the task.
     package func reasons(against spec: TaskSpec) -> [Ineligibility] {
         guard abilities.has(.runsTasks) else { return [.noTasks] }
-        if let features {
-            if spec.files != nil, features < .files { return [.unknownField("files")] }
-            if spec.requiredFeatures > features { return [.unknownField("arrays")] }
-        }
         var reasons = checkSize(spec) + checkPaths(spec) + checkSoftware(spec) + checkOptions(spec)
         for fault in faults where fault.obstructs(spec, labels: labels) {
             reasons.append(.faulty(fault))
         }
-        if features != nil, let field = spec.fieldsNotUnderstood.first {
+        if isOwn, let field = spec.fieldsNotUnderstood.first {
             reasons.append(.unknownField("\(field)"))
         }
         return reasons

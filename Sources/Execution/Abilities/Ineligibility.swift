@@ -11,9 +11,8 @@ package enum Ineligibility: Hashable, Sendable {
     case troubled(NodeTrouble)
     /// The node's machine lacks something that the task needs.
     case faulty(MachineFault)
-    /// The node does not advertise what it allows tasks to use; if that is because the node is too
-    /// old, `release` is its version.
-    case unconfirmed(release: String?)
+    /// The node's metadata has no room to say what it allows.
+    case unconfirmed
     /// An operator has drained the node, or is draining it, perhaps with a reason.
     case drained(state: String, reason: String)
     /// The task is constrained to a label that the node lacks.
@@ -82,9 +81,7 @@ extension Ineligibility: CustomStringConvertible {
         case .stopping: "does not accept tasks: it is shutting down or leaving"
         case .troubled(let trouble): trouble.predicate()
         case .faulty(let fault): fault.predicate
-        case .unconfirmed(let release?):
-            "runs release \(release), which does not say what it allows"
-        case .unconfirmed(nil): "allows too many directories to tell other nodes which"
+        case .unconfirmed: "allows too many directories to tell other nodes which"
         case .drained(let state, let reason): "is \(state)\(reason.isEmpty ? "" : " (\(reason))")"
         case .missingLabel(let label): "does not have the label \(label)"
         case .ruledOut(let constraint): "is ruled out by the constraint \(constraint)"

@@ -39,7 +39,7 @@ package struct NodeAbilities: Sendable {
             (.runsTasks, configuration.takesTasks),
             (.limitsResources, configuration.limitsResources),
             (.limitsDisk, configuration.limitsDisk),
-            (.canPause, configuration.canPause && configuration.features >= .release5),
+            (.canPause, configuration.canPause),
             (.allowsHostNetwork, configuration.allowsHostNetwork),
             (.allowsOutboundNetwork, configuration.allowsOutboundNetwork),
             (.hasOtherUsers, configuration.hasOtherUsers),

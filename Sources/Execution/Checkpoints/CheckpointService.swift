@@ -18,8 +18,6 @@ package enum CheckpointCommand {
     case takeNow(ContainerID)
     /// A checkpoint request has a result, from the blob store or from a round of all ranks.
     case stored(ContainerID, CheckpointRequest, CheckpointResult)
-    /// Tell the user something about the attempt's checkpoints.
-    case remark(ContainerID, CheckpointRemark)
     /// Run a checkpoint request on all ranks, then send `stored`.
     case startRound(ContainerID, CheckpointRequest)
     /// Ask the local rank 0 for its checkpoint part, even if its program has ended.
@@ -93,7 +91,7 @@ package struct CheckpointService: Sendable {
                 return [.supervisor(.resume(id, .init()))]
             }
             let others = context.ranks.membership.members.map(\.id).filter { $0 != node }
-            let peers = context.content.features.peers(with: .release3)
+            let peers = context.content.peers
             return inquiries.start(counter.next(), for: id, peers: peers, among: others, at: now)
         case .begin(let id, let spec): return taker.begin(id, spec, at: now)
         case .finish(let id, let spec, let exit):
@@ -101,7 +99,6 @@ package struct CheckpointService: Sendable {
         case .copied(let id, let copies): return taker.copied(id, copies: copies, context.of(id))
         case .takeNow(let id): return taker.takeNow(id, context.of(id))
         case .stored(let id, let request, let result): return stored(id, request, result, context)
-        case .remark(let id, let remark): return taker.remark(remark, on: id)
         case .startRound(let id, let request): return rounds.start(id, request, context.round)
         case .askOwn(let query, let occasion):
             let spec = context.supervisor[query.container]?.spec

@@ -157,7 +157,7 @@ package struct CheckpointTaker: Sendable {
     }
 
     /// Records a remark; only the attempt's first is kept.
-    mutating func remark(_ remark: CheckpointRemark, on id: ContainerID) -> [Action] {
+    private mutating func remark(_ remark: CheckpointRemark, on id: ContainerID) -> [Action] {
         guard attempts[id]?.hasRemarked == false else { return [] }
         attempts[id]?.hasRemarked = true
         let extras = CheckpointExtras(remark: .init(token: id.token, remark: remark))

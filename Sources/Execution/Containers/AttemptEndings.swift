@@ -58,9 +58,7 @@ struct AttemptEndings: Sendable {
         // If an earlier daemon already reported the end, keep its outputs.
         let isReported = !reported.isEmpty || row.map { $0.phase > .lost } ?? false
         guard failure == nil, allocation.phase != .creating, !isReported,
-            allocation.endCause != .forfeited,
-            // Always store a chunk's log, or it would be deleted when the chunk is collected.
-            spec.files != nil || spec.kind.isFolded || context.storesLogs
+            allocation.endCause != .forfeited
         else { return report(allocation, exit, reason: failure ?? "", reported, context) }
         var allocation = allocation
         allocation.ended = min(allocation.ended ?? context.wallTime, context.wallTime)
@@ -113,7 +111,6 @@ struct AttemptEndings: Sendable {
         _ id: ContainerID, _ outputs: AttemptOutputs, _ context: ExecutionContext
     ) -> [Action] {
         var outputs = outputs
-        if !context.keepsMarks { outputs.marks = nil }
         if case .salvaging(let allocation, let reason) = steps[id] {
             let ending = AttemptReport(allocation, context, outputs: outputs).vanished(
                 reason: reason)

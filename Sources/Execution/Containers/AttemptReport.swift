@@ -217,8 +217,7 @@ struct AttemptReport {
     /// Whether the attempt may close its own task; ranks above 0 only release their claims.
     private var standsForItself: Bool { allocation.spec.kind.standsForItself }
 
-    /// The GPU usage; omitted while there may be 0.1.0 nodes, which would show it as raw text.
-    private var gpus: GPUUsage? { context.storesLogs ? allocation.gpus.usage : nil }
+    private var gpus: GPUUsage? { allocation.gpus.usage }
 
     private var leaseReason: String {
         guard !allocation.pauses else { return AttemptReason.givenUp }

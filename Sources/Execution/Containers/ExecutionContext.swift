@@ -14,10 +14,6 @@ package struct ExecutionContext {
     let guardDeadline: Instant?
     /// How many load (pressure) reports the machine has sent; see `Stealer.release`.
     let pressureReports: Int
-    /// Whether every node can handle logs that are stored as file trees.
-    let storesLogs: Bool
-    /// Whether every node keeps `AttemptOutputs.marks` with a chunk's result.
-    let keepsMarks: Bool
     /// The file trees on this node's disk.
     let storedTrees: TreeRetention
     /// Whether the node can freeze containers.
@@ -28,13 +24,11 @@ package struct ExecutionContext {
     /// Describes the node at one instant.
     package init(
         node: NodeID, now: Instant, clock: WallClock, isLeaseHeld: Bool, isQuorumLost: Bool,
-        guardDeadline: Instant?, pressureReports: Int, storesLogs: Bool, keepsMarks: Bool,
-        storedTrees: TreeRetention
+        guardDeadline: Instant?, pressureReports: Int, storedTrees: TreeRetention
     ) {
         (self.node, self.now, self.clock, self.isLeaseHeld) = (node, now, clock, isLeaseHeld)
         (self.isQuorumLost, self.guardDeadline) = (isQuorumLost, guardDeadline)
-        (self.pressureReports, self.storesLogs) = (pressureReports, storesLogs)
-        (self.keepsMarks, self.storedTrees) = (keepsMarks, storedTrees)
+        (self.pressureReports, self.storedTrees) = (pressureReports, storedTrees)
     }
 
     var wallTime: WallTime { clock.time(at: now) }

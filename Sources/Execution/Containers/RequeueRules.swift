@@ -20,10 +20,9 @@ package struct RequeueRules: Sendable {
     /// - Parameters:
     ///   - supervisor: This node's containers.
     ///   - roomIsWanted: Whether a task waits that this node could run, or the node takes no more.
-    ///   - isAllowed: Whether every node can give a requeued job its files.
     /// - Returns: The commands for the containers.
     package mutating func review(
-        _ supervisor: ContainerSupervisor, roomIsWanted: Bool, isAllowed: Bool
+        _ supervisor: ContainerSupervisor, roomIsWanted: Bool
     ) -> [Action] {
         let former = told
         (told, wasWanted) = ([:], roomIsWanted)
@@ -31,7 +30,7 @@ package struct RequeueRules: Sendable {
             guard let job = supervisor[$0], job.spec.kind.standsForItself else { return nil }
             let isHeld = job.spec.isHeld && !mutation.isOn(.requeuesHeldJobsInPlace)
             let rule: RequeueRule =
-                !isAllowed || !job.survivesLoss
+                !job.survivesLoss
                 ? .inPlace : isHeld || roomIsWanted ? .throughQueue : .inPlaceUntilLimit
             told[$0] = rule
             return former[$0] == rule ? nil : .container($0, .setRequeueRule(rule))

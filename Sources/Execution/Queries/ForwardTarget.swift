@@ -30,13 +30,6 @@ package struct ForwardTarget: Sendable {
         guard let holder = membership.member(attempt.node), membership.isReachable(holder.id) else {
             return .failure(Refusal(.unavailable, "\(place), which does not answer"))
         }
-        guard holder.metadata.features >= .release3 else {
-            return .failure(
-                Refusal(
-                    .conflict,
-                    "\(place), whose version (\(holder.metadata.release)) cannot forward ports; "
-                        + "upgrade that node"))
-        }
         return .success(
             ForwardTarget(container: container, peer: (holder.id, holder.name, holder.address)))
     }

@@ -19,19 +19,13 @@ struct HistoryRelay: Sendable {
     /// How many queries are in flight.
     var count: Int { queries.count }
 
-    /// Queries a peer; throws if it is unreachable or too old to keep a history.
+    /// Queries a peer; throws if it is unreachable.
     mutating func ask(
         _ holder: NodeID, _ query: UseQuery, for request: RequestID, _ membership: Membership,
         _ counter: inout QueryCounter, at now: Instant
     ) throws(Refusal) -> [Action] {
         guard let member = membership.member(holder), member.state.isInReach else {
             throw Self.unanswered(holder, membership)
-        }
-        guard member.metadata.features >= .release3 else {
-            throw Refusal(
-                .conflict,
-                "node \(member.name) runs release \(member.metadata.release), which keeps no "
-                    + "history of CPU and memory; upgrade it")
         }
         guard !queries.isFull else {
             throw Refusal(.overloaded, "too many histories are being read; try again later")

@@ -150,8 +150,7 @@ package struct TaskQueries: Sendable {
 
     /// Handles a peer's query or answer; other messages are ignored.
     package mutating func received(
-        _ message: PeerMessage, from peer: NodeID, with features: FeatureLevel = .initial,
-        _ supervisor: ContainerSupervisor,
+        _ message: PeerMessage, from peer: NodeID, _ supervisor: ContainerSupervisor,
         _ counter: inout QueryCounter, _ wall: WallClock, at now: Instant
     ) -> [Action] {
         switch message {
@@ -168,8 +167,7 @@ package struct TaskQueries: Sendable {
             let key = ExecSessionKey(caller: peer, number: number)
             return [timeout(id, command, at: now), .execSession(id, container, key, command)]
         case .nodeUse(let bytes):
-            return received(
-                use: Array(bytes), from: peer, with: features, supervisor, wall, at: now)
+            return received(use: Array(bytes), from: peer, supervisor, wall, at: now)
         case .usageAnswer(let id, let sample):
             let probe = probes.removeClientQuery(id) { $0.kind == .stats && $0.holder == peer }
             return probe.map { [.reply($0.request, statsReply($0.task, sample))] } ?? []
@@ -186,17 +184,13 @@ package struct TaskQueries: Sendable {
     }
 
     private mutating func received(
-        use bytes: [UInt8], from peer: NodeID, with features: FeatureLevel,
-        _ supervisor: ContainerSupervisor, _ wall: WallClock,
+        use bytes: [UInt8], from peer: NodeID, _ supervisor: ContainerSupervisor, _ wall: WallClock,
         at now: Instant
     ) -> [Action] {
         switch try? UseMessage(decoding: bytes) {
         case nil: return [.drop("malformed payload")]
         case .query(let sent)?:
-            var gpus = features >= .release5 ? supervisor.devices.gpus : []
-            for index in gpus.indices where features < .release7 {
-                (gpus[index].idleSeconds, gpus[index].parts) = (0, [])
-            }
+            let gpus = supervisor.devices.gpus
             return [.send(use: .answer(use.ownUse(supervisor, at: now), sent: sent), to: peer)]
                 + (gpus.isEmpty
                     ? [] : [.send(use: .gpus(gpus, sent: sent), to: peer, via: .stream)])

@@ -1,19 +1,17 @@
 import Messaging
 import Model
 
-/// Messages about resource use between nodes with `FeatureLevel.schedules`; may be lost.
+/// Messages about resource use between nodes; may be lost.
 enum UseMessage: Equatable {
     /// Asks for current resource use; the answer echoes `sent`, the sender's monotonic time.
     case query(sent: Instant)
     /// The CPU and memory that the sender's tasks use; `nil` when it has no recent measurement.
     case answer(Resources?, sent: Instant)
-    /// Asks for a part of the receiver's `UseHistory`; only for peers with `FeatureLevel.release3`.
+    /// Asks for a part of the receiver's `UseHistory`.
     case historyQuery(MeasureID, UseQuery)
     /// The answer to a history query.
     case history(MeasureID, TimeSeries<Resources>)
-    /// GPU readings, sent with `answer` to peers with `FeatureLevel.release5`.
-    ///
-    /// Only peers with `FeatureLevel.release7` can read the forms with idle times or parts.
+    /// GPU readings, sent with `answer` if the sender has GPUs.
     case gpus([GPUReading], sent: Instant)
 }
 
@@ -117,7 +115,7 @@ extension UseMessage: WireCodable {
 }
 
 extension Action {
-    /// Sends a message to a peer, which must have `FeatureLevel.schedules`.
+    /// Sends a message to a peer.
     static func send(use message: UseMessage, to peer: NodeID, via channel: Channel = .datagram)
         -> Action
     {

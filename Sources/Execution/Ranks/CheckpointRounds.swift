@@ -67,21 +67,13 @@ struct CheckpointRounds: Sendable {
             rounds[id] = nil
             return [.checkpoints(.stored(id, request, .notStored(CheckpointFailure(.interrupted))))]
         }
-        // Find the ranks whose nodes are too old for checkpoint rounds. Only `.release3` counts:
-        // even older nodes cannot run ranks, so a lower feature level must be stale metadata.
-        let older = roster.entries.dropFirst().filter {
-            context.ranks.membership.member($0.node)?.metadata.features == .release3
-        }
-        let entries = older.isEmpty ? roster.entries : [roster.entries[0]]
         let number = counter.next()
         rounds[id] = Round(
-            request: request, entries: entries,
+            request: request, entries: roster.entries,
             hasLauncher: task?.spec.ranks?.hasLauncher == true,
             end: context.now + request.spec.interval, number: number,
-            parts: entries.map { _ in nil }, open: Set(entries.indices))
-        let names = "\(NameList(older.map(\.name), shownMax: 3))"
-        let remark = Action.checkpoints(.remark(id, CheckpointRemark(.rankZeroOnly, detail: names)))
-        return (older.isEmpty ? [] : [remark]) + poll(id, round: number, context)
+            parts: roster.entries.map { _ in nil }, open: Set(roster.entries.indices))
+        return poll(id, round: number, context)
     }
 
     /// Repeats a checkpoint round's request to the ranks that have not answered.

@@ -25,6 +25,14 @@ struct Joiner: Sendable {
         var memberList: [Rumour]
         /// The reply's envelope, which names the sponsor.
         var envelope: Envelope
+
+        /// The sponsor's version, if its alive message is on the first page.
+        var sponsorVersion: String? {
+            for case .alive(let alive) in memberList where alive.subject == envelope.sender {
+                return (try? NodeMetadata(decoding: alive.metadata))?.version
+            }
+            return nil
+        }
     }
 
     private let seeds: [PeerAddress]

@@ -28,7 +28,7 @@ struct Sponsor {
 
     /// Decides on a join request; a new admission is added to the key ring and persisted.
     func decide(
-        tokens: TokenStore, requiring level: FeatureLevel, localIPs: [[UInt8]]?,
+        tokens: TokenStore, releases: ReleaseFilter, localIPs: [[UInt8]]?,
         identity: inout Identity, context: NodeContext, emit: (GossipEffect) -> Void
     ) -> [Action] {
         guard let cluster = identity.cluster else { return [] }
@@ -40,21 +40,21 @@ struct Sponsor {
                 request.alive.signature[...], of: request.alive.statement(in: cluster),
                 by: request.key)
         else { return [.refuse(.malformed)] }
+        // Refuse before forwarding, since the token's issuer may be old enough to admit the joiner.
+        if releases.isTooOld(metadata.version), holdsValidToken(identity) {
+            emit(.olderJoinerRefused(name: metadata.name, version: metadata.version))
+            return [.refuse(.olderVersion)]
+        }
         if let known = identity.key(of: joiner) {
             return known == request.key ? readmit(identity) : [.refuse(.retiredKey)]
         }
         if let objection = objection(tokens: tokens, identity: identity, context: context) {
             return objection
         }
-        guard metadata.features >= level else {
-            emit(.olderJoinerRefused(name: metadata.name, release: metadata.release))
-            // Nodes that predate feature levels can't decode `olderVersion`, and would hang.
-            return [.refuse(metadata.features == .initial ? .malformed : .olderVersion)]
-        }
         let address = request.alive.address
         if let localIPs, !address.isLoopback, !localIPs.contains(address.ip) {
             emit(.remoteJoinerRefused(at: address))
-            return [.refuse(metadata.features < .release8 ? .malformed : .loopbackMember)]
+            return [.refuse(.loopbackMember)]
         }
         guard let admission = identity.admit(request) else { return [.refuse(.badToken)] }
         emit(.persist([MembershipRows.admission(admission)]))

@@ -31,6 +31,8 @@ extension Membership {
         joiner = nil
         switch outcome {
         case .refused(let refusal): emit(.joinRefused(refusal))
+        case .admitted(let welcome) where releases.isTooOld(welcome.sponsorVersion):
+            emit(.joinRefused(.olderSponsor))
         case .admitted(let welcome): completeJoin(welcome, emit: emit)
         }
     }
@@ -62,7 +64,7 @@ extension Membership {
     ) {
         let sponsor = Sponsor(request, packet: packet)
         let actions = sponsor.decide(
-            tokens: tokens, requiring: requiredFeatures, localIPs: localIPs, identity: &identity,
+            tokens: tokens, releases: releases, localIPs: localIPs, identity: &identity,
             context: context, emit: emit)
         for action in actions {
             switch action {

@@ -45,6 +45,9 @@ extension Membership {
         guard packet.sender == id || !isProving else {
             return emit(.dropped(reason: "not begun yet"))
         }
+        guard !releases.refuses(packet, table: &table, at: context.now, emit: emit) else {
+            return emit(.dropped(reason: "old release"))
+        }
         if case .wantAdmission(id) = packet.message, sessions[packet.sender]?.boot != packet.boot {
             // The sender may be unable to answer a challenge until it knows this node's key.
             introduce(to: packet.sender, emit: emit)
@@ -65,12 +68,14 @@ extension Membership {
             merge(rumours, from: sender, emit: emit)
             compareMemberLists(memberList, in: packet, emit: emit)
             acknowledge(number, in: packet, emit: emit)
-            if !payload.isEmpty { emit(.piggybackReceived(payload, from: sender, isAnswer: false)) }
+            guard !payload.isEmpty else { break }
+            pass(.piggybackReceived(payload, from: sender, isAnswer: false), of: packet, emit: emit)
         case .ack(let number, let memberList, let rumours, let payload):
             merge(rumours, from: sender, emit: emit)
             receiveAck(number, from: sender, emit: emit)
             compareMemberLists(memberList, in: packet, emit: emit)
-            if !payload.isEmpty { emit(.piggybackReceived(payload, from: sender, isAnswer: true)) }
+            guard !payload.isEmpty else { break }
+            pass(.piggybackReceived(payload, from: sender, isAnswer: true), of: packet, emit: emit)
         case .pingRequest(let number, let target):
             relayPing(number, to: target, for: sender, emit: emit)
         case .indirectPing(let number, let origin, let rumours):
@@ -98,7 +103,8 @@ extension Membership {
                 bytes, identity: identity, at: now, emit: emit)
             if let request { answerJoiner(request, packet: bytes, emit: emit) }
         case .application(let payload):
-            emit(.deliver(Array(payload), from: sender, via: packet.channel))
+            pass(
+                .deliver(Array(payload), from: sender, via: packet.channel), of: packet, emit: emit)
         case .challenge, .challengeAnswer, .instanceQuestion, .instanceAnswer, .joinReply,
             .joinRefused,
             .joinRequest, .introduction:
@@ -106,6 +112,18 @@ extension Membership {
             // during a join or from an unauthenticated peer.
             emit(.dropped(reason: "out of place"))
         }
+    }
+
+    /// Passes a packet's payload on, unless its sender was too old when it was last heard of.
+    ///
+    /// The sender is then asked for its alive message, which tells whether it has been upgraded.
+    private mutating func pass(
+        _ payload: GossipEffect, of packet: AuthenticPacket, emit: (GossipEffect) -> Void
+    ) {
+        guard releases.isTooOld(table.version(of: packet.sender)) else { return emit(payload) }
+        let source = packet.channel == .datagram ? packet.source : nil
+        lookUp(packet.sender, asking: packet.sender, source: source, emit: emit)
+        emit(.dropped(reason: "old release"))
     }
 
     // MARK: Sending

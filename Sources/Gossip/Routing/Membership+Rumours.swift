@@ -129,7 +129,9 @@ extension Membership {
         if let known = table[alive.subject] { sessions.keepAddress(in: known.alive) }
         detector.willApply(alive, to: table, context: context)
         datagrams.note(alive.subject, metadata)
-        table.apply(alive, metadata, leave: leave, at: context.now, emit: emit)
+        table.apply(
+            alive, metadata, leave: leave, isTooOld: releases.isTooOld(metadata.version),
+            at: context.now, emit: emit)
         detector.addToRound(alive.subject, previous: previous, table: table, context: &context)
         disseminator.spread(
             alive, leave: leave, isNewMember: previous == nil, table: table, context: context)

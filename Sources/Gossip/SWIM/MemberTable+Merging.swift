@@ -58,13 +58,14 @@ extension MemberTable {
     /// Stores, persists and reports a verified alive message.
     ///
     /// A leave message that overrides it is applied in the same step, so the member is never seen alive.
+    /// Nor is one that `isTooOld`.
     mutating func apply(
-        _ alive: AliveStatement, _ metadata: NodeMetadata, leave: LeaveStatement?, at now: Instant,
-        emit: (GossipEffect) -> Void
+        _ alive: AliveStatement, _ metadata: NodeMetadata, leave: LeaveStatement?, isTooOld: Bool,
+        at now: Instant, emit: (GossipEffect) -> Void
     ) {
         let known = self[alive.subject]
         var member = Member(
-            alive: alive, metadata: metadata, state: .alive, stateSince: now,
+            alive: alive, metadata: metadata, state: isTooOld ? .dead : .alive, stateSince: now,
             leave: leave ?? known?.leave)
         if member.hasLeft { member.state = .left } else { member.leave = nil }
         if let known { member.inherit(from: known) }

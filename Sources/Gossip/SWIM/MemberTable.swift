@@ -45,6 +45,9 @@ struct MemberTable: Sendable {
     /// The boot ID in a member's latest alive message.
     func boot(of node: NodeID) -> BootID? { members[node]?.value.alive.boot }
 
+    /// The version in a member's latest alive message.
+    func version(of node: NodeID) -> String? { members[node]?.value.metadata.version }
+
     /// All members, in order of their IDs.
     var all: [Member] { members.values.map(\.value) }
 

@@ -4,7 +4,7 @@ package import Model
 package struct NodeMetadata: Hashable, Sendable {
     /// The node's display name.
     package var name: String
-    /// The version that the node's software reports; users are shown `release`.
+    /// The version of the node's software.
     package var version: String
     /// The resources that the node offers to tasks.
     package var capacity: Resources
@@ -16,11 +16,11 @@ package struct NodeMetadata: Hashable, Sendable {
     ///
     /// It is `nil` if the node's release sends no preset, or one that this release does not know.
     package var profile: TimingProfile?
-    /// The feature level of the node's software.
-    package var features = FeatureLevel.initial
+    /// The last feature level, without which a peer of 0.8.0 would switch its features off.
+    private var level: UInt32 = 9
     /// Set while an operator has drained the node; `isEligible` is false then.
     package var drain: NodeDrain?
-    /// The node's abilities and problems; `nil` before `FeatureLevel.release3`.
+    /// The node's abilities and problems; `nil` if its labels leave no room for them.
     package var report: NodeReport?
     /// The different sizes of the node's GPUs that take parts, in MiB, rising.
     package var gpuSizes: [UInt32] = [] {
@@ -42,9 +42,6 @@ package struct NodeMetadata: Hashable, Sendable {
     /// Whether this metadata is small enough for peers to decode; if not, they would never see the
     /// node.
     package var isWithinBounds: Bool { (try? NodeMetadata(decoding: encoded)) != nil }
-
-    /// The node's release: `version`, corrected for 0.2.0, which reports itself as 0.1.0.
-    package var release: String { version == "0.1.0" && features >= .schedules ? "0.2.0" : version }
 
     /// Adds a fault to the report; omits its `subject` text, or the whole fault, if it won't fit.
     package mutating func add(_ fault: MachineFault) {
@@ -81,7 +78,7 @@ extension NodeMetadata: WireCodable {
         if !labels.isEmpty { fields.field(4) { $0.list(labels) { $0.string($1) } } }
         if isEligible { fields.field(5) { $0.byte(1) } }
         if let profile { fields.field(6) { $0.string(profile.rawValue) } }
-        if features > .initial { fields.field(7) { $0.varint(UInt64(features.value)) } }
+        if level > 0 { fields.field(7) { $0.varint(UInt64(level)) } }
         if !capacity.counts.isEmpty { fields.field(8) { capacity.counts.encode(into: &$0) } }
         if let drain { fields.field(11) { drain.encode(into: &$0) } }
         if let report {
@@ -112,6 +109,7 @@ extension NodeMetadata: WireCodable {
     package init(from reader: inout ByteReader) throws(CodecError) {
         self.init(
             name: "", version: "", capacity: .zero, labels: [], isEligible: false)
+        level = 0
         var fields = ByteReader(try reader.blob(max: NodeMetadata.sizeBytesMax))
         var sizes: [UInt32] = []
         _ = try fields.fields { (tag, content) throws(CodecError) in
@@ -130,7 +128,7 @@ extension NodeMetadata: WireCodable {
             case 6:
                 let name = try content.string(max: NodeMetadata.nameSizeBytesMax)
                 profile = TimingProfile(rawValue: name)
-            case 7: features = FeatureLevel(try content.varint32())
+            case 7: level = try content.varint32()
             case 8: capacity.counts = try ResourceCounts(from: &content)
             case 11: drain = try NodeDrain(from: &content)
             case 12:

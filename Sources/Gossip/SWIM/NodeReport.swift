@@ -19,8 +19,7 @@ package struct NodeReport: Hashable, Sendable {
     package var keptRoom: TaskID?
     /// A multi-node task that does not fit on this node, although the task table shows room.
     package var shortOf: TaskID?
-    /// The daemon's options; `nil` if the node is older than `FeatureLevel.release4`, or if they
-    /// did not fit in the report.
+    /// The daemon's options; `nil` if they did not fit in the report.
     package var options: NodeOptions?
     /// The machine's current faults, as many as fit.
     package var faults: [MachineFault] = []

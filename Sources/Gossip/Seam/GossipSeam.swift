@@ -50,8 +50,10 @@ package enum GossipEffect: Sendable {
     case joinRefused(JoinRefusal)
     /// No seed answered.
     case joinUnreachable
-    /// A node with this name may not join, because it lacks `Membership.requiredFeatures`.
-    case olderJoinerRefused(name: String, release: String)
+    /// A node with this name may not join, because it is more than one release behind.
+    case olderJoinerRefused(name: String, version: String)
+    /// A member with this name has made contact, and is more than one release behind.
+    case olderNodeRefused(name: String, version: String)
     /// A node at this address may not join, because this node advertises loopback.
     case remoteJoinerRefused(at: PeerAddress)
     /// Bytes were dropped, for this reason.
@@ -102,10 +104,12 @@ package enum JoinRefusal: UInt8, Hashable, Sendable, Error {
     case evictedInviter = 11
     /// The joiner is a member, but used a key that has since been rotated.
     case retiredKey = 12
-    /// The joiner's version lacks a feature that the cluster uses.
+    /// The joiner is more than one release behind.
     case olderVersion = 13
     /// The joiner is on another machine, and the member was told to advertise loopback.
     case loopbackMember = 14
+    /// The sponsor is more than one release behind; the joiner finds this itself.
+    case olderSponsor = 15
 
     /// Whether the refusal is temporary, so the join may still succeed with the same token.
     var isProvisional: Bool { self == .unknownInviter || self == .inviterAsked }

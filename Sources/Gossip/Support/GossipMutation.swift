@@ -42,4 +42,6 @@ package enum GossipMutation: String, MutationSwitch {
     case gossipsEveryJoin
     /// Busy members are accused again after each refutation, and that gossip keeps them busy.
     case repeatsFalseAlarms
+    /// Peers that are more than one release behind are not refused.
+    case hearsOldReleases
 }

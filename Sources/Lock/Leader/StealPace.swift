@@ -36,8 +36,6 @@ struct StealPace: Sendable {
 
     /// 1, 2, 4 or 8.
     private(set) var factor = 1
-    /// Whether every member follows the factor; otherwise those that do not would win every task.
-    private var isAllowed = false
     /// When the factor returns to 1, unless a leader repeats it.
     private var validUntil = Instant.zero
     private var tally = Tally(start: .zero)
@@ -47,14 +45,9 @@ struct StealPace: Sendable {
 
     // MARK: Every node
 
-    mutating func allow(_ isAllowed: Bool) {
-        self.isAllowed = isAllowed
-        if !isAllowed { factor = 1 }
-    }
-
     /// Takes over the leader's factor.
     mutating func receive(_ factor: Int, until end: Instant) {
-        if isAllowed { (self.factor, validUntil) = (factor, end) }
+        (self.factor, validUntil) = (factor, end)
     }
 
     /// Drops a factor that no leader has repeated in time.
@@ -102,7 +95,7 @@ struct StealPace: Sendable {
         tally = Tally(start: now)
         if seen.lostCount > 2 * seen.grantCount, 2 * seen.slowCount > seen.timedCount {
             lastNeeded = now
-            if isAllowed { factor = min(2 * factor, Self.factorMax) }
+            factor = min(2 * factor, Self.factorMax)
         } else if 8 * seen.lostCount > seen.grantCount, 2 * seen.fastCount <= seen.timedCount {
             lastNeeded = now
         } else if now - lastNeeded >= Self.calmTime {

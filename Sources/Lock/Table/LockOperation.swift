@@ -17,7 +17,7 @@ enum LockOperation: Hashable, Sendable {
     /// Declare a node gone for good.
     case forget(NodeID)
     /// Drop a claim that waits for its node, unless the node has opened a session later than
-    /// `after`; requires `FeatureLevel.release5`.
+    /// `after`.
     case drop(ContainerID, after: SessionID)
     /// Remove the entries of collected tasks.
     case collect([BirthDot])

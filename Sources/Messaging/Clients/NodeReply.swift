@@ -80,8 +80,8 @@ package struct StoreUse: Hashable, Sendable {
     package var budgetBytes: UInt64
     /// The free space on the store's disk.
     package var freeBytes: UInt64
-    /// The size of the largest new data set that fits; `nil` from a release before 0.6.0.
-    package var dataRoomBytes: UInt64?
+    /// The size of the largest new data set that fits.
+    package var dataRoomBytes: UInt64 = 0
 
     /// Describes how full a blob store is.
     package init(usedBytes: UInt64, unfetchedBytes: UInt64, budgetBytes: UInt64, freeBytes: UInt64)

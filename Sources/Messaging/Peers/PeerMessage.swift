@@ -20,7 +20,7 @@ package enum PeerMessage {
     case usageQuery(MeasureID, ContainerID)
     /// A container's resource usage; `nil` if there is no such container.
     case usageAnswer(MeasureID, UsageSample?)
-    /// A `UseMessage`; only for peers with `FeatureLevel.schedules`.
+    /// A `UseMessage`.
     case nodeUse(ArraySlice<UInt8>)
     /// Sends a command to a container's exec or attach session `number`.
     case execQuery(ExecQueryID, ContainerID, number: UInt64, ExecSessionCommand)
@@ -37,21 +37,21 @@ package enum PeerMessage {
     case forgotten(NodeID, FencingToken)
     /// A message about images.
     case image(ArraySlice<UInt8>)
-    /// A `BlobMessage`; only for peers with `FeatureLevel.files`.
+    /// A `BlobMessage`.
     case blobs(ArraySlice<UInt8>)
-    /// A `CancelMessage`; only for peers with `FeatureLevel.arrays`.
+    /// A `CancelMessage`.
     case cancel(ArraySlice<UInt8>)
-    /// A `ClockMessage`; only for peers with `FeatureLevel.schedules`.
+    /// A `ClockMessage`.
     case clock(ArraySlice<UInt8>)
-    /// A `DrainMessage`; only for peers with `FeatureLevel.schedules`.
+    /// A `DrainMessage`.
     case drain(ArraySlice<UInt8>)
-    /// A `LimitMessage`; only for peers with `FeatureLevel.release3`.
+    /// A `LimitMessage`.
     case limits(ArraySlice<UInt8>)
-    /// A `DataMessage`; only for peers with `FeatureLevel.release6`.
+    /// A `DataMessage`.
     case data(ArraySlice<UInt8>)
     /// A message that replicates where submitters' notifications go.
     case destinations(ArraySlice<UInt8>)
-    /// A `UsageMessage`; only for peers with `FeatureLevel.release7`.
+    /// A `UsageMessage`.
     case usageTotals(ArraySlice<UInt8>)
     /// A node admin accepts that the receiver has fewer GPUs than it had.
     case acceptGPUs

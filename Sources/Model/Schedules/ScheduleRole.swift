@@ -6,7 +6,7 @@ package indirect enum ScheduleRole: Hashable, Sendable {
     case run(schedule: TaskID, number: UInt64, due: LocalMinute)
     /// A run that a user has asked for.
     case manualRun(schedule: TaskID)
-    /// The run for a local time that repeats after a clock change; needs `FeatureLevel.release3`.
+    /// The run for a local time that repeats after a clock change.
     case repeatedRun(schedule: TaskID, due: LocalMinute)
 }
 

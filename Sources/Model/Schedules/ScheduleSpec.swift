@@ -23,8 +23,7 @@ package struct ScheduleSpec: Hashable, Sendable {
     /// From this time on, a local time that occurs twice because clocks are set back triggers two
     /// runs.
     ///
-    /// `nil` means never. The node sets this at submission, if the cluster has
-    /// `FeatureLevel.release3`.
+    /// `nil` means never. The node sets this at submission.
     package var repeatsAfter: WallTime?
 
     /// The longest cron expression, in bytes.

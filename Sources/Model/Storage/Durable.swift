@@ -10,7 +10,8 @@ package enum DurableWrite: Hashable, Sendable {
 
 /// The key spaces of a node's durable store; raw values are on disk, and must keep their meaning.
 package enum DurableSpace: UInt8, CaseIterable, Comparable, Sendable {
-    /// Key material and genesis record.
+    /// Key material and genesis record; releases up to 0.8.0 may have left keys that begin with 16
+    /// or 18.
     case identity = 1
     /// Admissions and known members.
     case membership = 2

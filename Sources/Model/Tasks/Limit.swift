@@ -16,7 +16,7 @@ package enum LimitKind: UInt8, CaseIterable, Sendable {
     /// The kinds against which a submitter's tasks are counted.
     package static let counted: [LimitKind] = [.gpus, .cpus, .memory, .tasks]
 
-    /// Whether the kind limits a task's time; only `FeatureLevel.release7` has those.
+    /// Whether the kind limits a task's time.
     package var isTime: Bool { self == .timeout || self == .defaultTimeout }
 
     /// The kind's name in the API, and on the command line with `-` for `_`.

@@ -17,6 +17,7 @@ package struct ClusterHealth: Hashable, Sendable {
         /// The machine-readable kind of a finding.
         package enum Code: String, Sendable, CaseIterable {
             case notMember = "not_member"
+            case nodeTooOld = "node_too_old"
             case noQuorum = "no_quorum"
             case recovering
             case lockStalled = "lock_stalled"
@@ -66,7 +67,8 @@ package struct ClusterHealth: Hashable, Sendable {
             /// Whether the finding makes the cluster unhealthy; otherwise it is a note.
             var isFailure: Bool {
                 switch self {
-                case .notMember, .noQuorum, .recovering, .lockStalled, .noWorkers, .nodeDead,
+                case .notMember, .nodeTooOld, .noQuorum, .recovering, .lockStalled, .noWorkers,
+                    .nodeDead,
                     .tasksHeld, .noLease, .diskFailing, .runtimeFailing, .memoryLow, .blobStoreFull,
                     .voteLost, .clockSkew, .addressLost, .portClosed, .rankPortsClosed, .linkClosed,
                     .mountMissing, .gpuLost, .gpuDriverFailing, .gpuSpecOutdated, .userMismatch,
@@ -109,7 +111,7 @@ package struct ClusterHealth: Hashable, Sendable {
     package let aliveCount: Int
     /// How many nodes accept tasks.
     package let acceptingCount: Int
-    /// How many nodes accept tasks but are too old to report disk or runtime faults.
+    /// How many nodes accept tasks but do not report disk or runtime faults.
     package let unconfirmedCount: Int
     /// How many nodes vote in the lock.
     package let voterCount: Int

@@ -14,12 +14,20 @@ extension CommonAction {
                 + "daemon, or have it join again with a new --data-dir")
     }
 
-    /// A node could not join, because its version is too old.
-    package static func olderJoinerRefused(_ name: String, release: String) -> CommonAction {
+    /// A node could not join, because it is more than one release behind.
+    package static func olderJoinerRefused(_ name: String, version: String) -> CommonAction {
         .notice(
             .warning,
-            "node \(name) may not join: it runs an older version (\(release)), and the cluster has "
-                + "tasks that it does not support; upgrade that node, then join again")
+            "node \(name) may not join: it runs \(version), which is more than one release behind; "
+                + "upgrade that node, then join again")
+    }
+
+    /// A member is refused, because it is more than one release behind.
+    package static func olderNodeRefused(_ name: String, version: String) -> CommonAction {
+        .notice(
+            .error,
+            "node \(name) is refused: it runs \(version), which is more than one release behind; "
+                + Membership.upgradeRemedy)
     }
 
     /// A node on another machine could not join, because this one was told to advertise loopback.

@@ -1,5 +1,4 @@
 import Administration
-package import Content
 import Execution
 package import Gossip
 package import Lock
@@ -20,10 +19,11 @@ package struct HealthChecks {
     let lock: LockNode
     let table: TaskTable
     let scheduler: Scheduler
-    let features: FeatureGate
     let clock: NodeClock
     /// The members that have not left and were not evicted, in order of their names.
     let members: [MemberInfo]
+    /// The members that are refused for their release, in order of their names.
+    let tooOld: [MemberInfo]
     /// Why this node is not a member; `nil` if it is one.
     let nonMemberRefusal: Refusal?
     let quorumLoss: QuorumLoss?
@@ -35,21 +35,22 @@ package struct HealthChecks {
     package init(
         _ configuration: any ReportSettings, _ membership: Membership, _ lock: LockNode,
         _ table: TaskTable,
-        _ features: FeatureGate, _ scheduler: Scheduler, _ clock: NodeClock, takesWork: Bool,
+        _ scheduler: Scheduler, _ clock: NodeClock, takesWork: Bool,
         ownTroubles: [NodeTrouble], at now: Instant
     ) {
         (self.configuration, self.lock, self.table) = (configuration, lock, table)
-        (self.features, self.scheduler, self.clock) = (features, scheduler, clock)
+        (self.scheduler, self.clock) = (scheduler, clock)
         (self.takesWork, self.ownTroubles, self.now) = (takesWork, ownTroubles, now)
         (id, nonMemberRefusal) = (membership.id, membership.nonMemberRefusal)
         members = membership.members.filter { $0.state != .left && $0.state != .evicted }
             .sorted { ($0.name, $0.id) < ($1.name, $1.id) }
+        tooOld = membership.refusedMembers.sorted { ($0.name, $0.id) < ($1.name, $1.id) }
         quorumLoss = QuorumLoss(diagnosing: lock, membership)
     }
 
     /// A reachable node's problems, omitting lock problems while the whole lock is down.
     ///
-    /// The result is `nil` if the node does not support reporting problems.
+    /// The result is `nil` if the node has no room to report problems.
     func troubles(of member: MemberInfo) -> [NodeTrouble]? {
         let all = member.id == id ? ownTroubles : NodeTrouble.advertised(by: member.metadata)
         return isLockWorking ? all : all?.filter { !$0.concernsLock }
@@ -69,7 +70,7 @@ package struct HealthChecks {
             let remedy = "ask another node, or run 'daemon join' with a new --data-dir"
             return [Finding(code: .notMember, message: refusal.message, remedy: remedy, nodes: [])]
         }
-        let cluster: [Finding?] = [lockFinding, noWorkers, deadNodes, heldTasks]
+        let cluster: [Finding?] = [tooOldNodes, lockFinding, noWorkers, deadNodes, heldTasks]
         let others: [Finding?] = [
             clocks, suspects, voters, versions, silentNodes, nodesWithoutTasks, mixedHostNetwork,
             expiringResults, crowdedHistory,
@@ -169,7 +170,9 @@ package struct HealthChecks {
 
     /// Reports dead nodes, except drained ones, which count as in maintenance.
     private var deadNodes: Finding? {
-        let dead = members.filter { $0.state == .dead && $0.metadata.drain?.isComplete != true }
+        let dead = members.filter {
+            $0.state == .dead && $0.metadata.drain?.isComplete != true && !tooOld.contains($0)
+        }
         guard !dead.isEmpty else { return nil }
         // Without quorum, this node may be the one cut off, and healthy nodes look dead.
         guard hasQuorum else {
@@ -188,7 +191,7 @@ package struct HealthChecks {
         guard hasQuorum else { return nil }
         var count = 0
         let holders = members.filter { member in
-            guard member.state == .dead else { return false }
+            guard member.state == .dead, !tooOld.contains(member) else { return false }
             let held = scheduler.holders.tasks(of: member.id).count { task in
                 table.record(task).map(scheduler.voids.waitsForHolder) ?? false
             }
@@ -239,11 +242,21 @@ package struct HealthChecks {
 
     // MARK: Versions
 
+    private var tooOldNodes: Finding? {
+        guard !tooOld.isEmpty else { return nil }
+        let names = NameList(tooOld.map { "\($0.name) (\($0.metadata.version))" })
+        return finding(
+            .nodeTooOld, tooOld,
+            "node \(configuration.name) runs \(configuration.version), and refuses \(names.nodes): "
+                + "a running cluster upgrades only one release at a time", Membership.upgradeRemedy)
+    }
+
     private var versions: Finding? {
-        let own = (configuration.features, configuration.version)
-        let others = members.filter { ($0.metadata.features, $0.metadata.version) != own }
+        let others = members.filter {
+            $0.metadata.version != configuration.version && !tooOld.contains($0)
+        }
         guard !others.isEmpty else { return nil }
-        let releases = Dictionary(grouping: members, by: \.metadata.release).sorted {
+        let releases = Dictionary(grouping: members, by: \.metadata.version).sorted {
             $0.key < $1.key
         }
         let shown = releases.map { "\($0.key) on \(list($0.value))" }
@@ -252,29 +265,17 @@ package struct HealthChecks {
             "the nodes run different versions ("
             + shown.prefix(HealthChecks.versionsMax).joined(separator: "; ")
             + (rest > 0 ? "; and \(rest) more)" : ")")
-        let older = features.isOpen(own.0) ? [] : others.filter { $0.metadata.features < own.0 }
-        guard !older.isEmpty else {
-            return finding(.mixedVersions, others, text, "finish the upgrade")
-        }
-        let caveat =
-            older.contains { $0.metadata.features == .initial }
-            ? "; release 0.1.0 also ignores priorities and shares, and removes finished tasks "
-                + "everywhere after its own --retain" : ""
-        let results =
-            features.isOpen(.release5) ? "" : ", and unfetched results stay no longer than others"
-        return finding(
-            .mixedVersions, older, text + ", so newer features are off" + results + caveat,
-            "upgrade the nodes one at a time")
+        return finding(.mixedVersions, others, text, "finish the upgrade")
     }
 
     private var silentNodes: Finding? {
-        let silent = members.filter { $0.state.isInReach && troubles(of: $0) == nil }
+        let silent = members.filter { $0.state == .alive && troubles(of: $0) == nil }
         guard !silent.isEmpty else { return nil }
         return finding(
             .stateUnknown, silent,
-            "the state of \(list(silent)) is unknown: releases before 0.3.0 do not report a full "
+            "the state of \(list(silent)) is unknown: its labels leave no room to report a full "
                 + "disk or a broken runtime",
-            "read the daemon's log there, or upgrade")
+            "read the daemon's log there, or shorten the labels")
     }
 
     // MARK: Node problems

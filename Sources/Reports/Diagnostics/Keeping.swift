@@ -15,9 +15,9 @@ package struct Keeping: Hashable, Sendable {
 
     init() {}
 
-    init(of record: TaskRecord, _ table: TaskTable, _ membership: Membership, isExtended: Bool) {
+    init(of record: TaskRecord, _ table: TaskTable, _ membership: Membership) {
         summary = table.resultSummary(of: record)
-        if record.isListed { until = table.keptUntil(record, summary, isExtended: isExtended) }
+        if record.isListed { until = table.keptUntil(record, summary) }
         func name(of node: NodeID) -> String { membership.member(node)?.name ?? "\(node)" }
         removerName = summary.removal.map { name(of: $0.node) }
         guard summary.tally.isAwaited else { return }

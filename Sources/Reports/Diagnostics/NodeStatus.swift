@@ -38,13 +38,11 @@ package struct NodeStatus: Hashable, Sendable {
     package var eviction: EvictionStatus?
     /// The node's drain, while an operator has taken it out of service.
     package var drain: NodeDrain?
-    /// The node's self-reported problems; `nil` if it is unreachable or too old to report them.
+    /// The node's self-reported problems; `nil` if it is unreachable or does not report them.
     package var problems: [ClusterHealth.Finding.Code]?
 
     /// The machine faults that the node reports.
     package var faults: [MachineFault] = []
-    /// The node's feature level.
-    package var features = FeatureLevel.initial
     /// Whether tasks may use the node's host network, which ranks need.
     package var allowsHostNetwork = false
     /// The node's architecture, if it reports one.

@@ -81,7 +81,7 @@ struct PlacementReport {
         for member in reachable {
             let reasons = obstacles(on: member)
             guard !reasons.isEmpty || !isConfirmed(member) else { return nil }
-            nodes.append((member.name, reasons.isEmpty ? [unconfirmed(member)] : reasons))
+            nodes.append((member.name, reasons.isEmpty ? [.unconfirmed] : reasons))
         }
         let summary = ObstacleSummary(nodes)
         return WaitReason(
@@ -252,10 +252,10 @@ struct PlacementReport {
     }
 
     private func verdict(onEligiblePeer member: NodeStatus) -> String {
-        guard isConfirmed(member) else { return "unknown: the node \(unconfirmed(member))" }
+        guard isConfirmed(member) else { return "unknown: the node \(Ineligibility.unconfirmed)" }
         if let shortage = shortage(on: member) { return shortage }
         guard troubles(of: member) == nil else { return "no known obstacle" }
-        return "unknown: the node runs release \(member.version), which does not report its state"
+        return "unknown: the node does not report its state"
     }
 
     /// Why a node has no room for the task; `nil` if no shortage is known.
@@ -410,10 +410,6 @@ struct PlacementReport {
     private func isConfirmed(_ member: NodeStatus) -> Bool {
         member.id == node
             || metadata(of: member).map { Eligibility.isConfirmed(record.spec, on: $0) } ?? false
-    }
-
-    private func unconfirmed(_ member: NodeStatus) -> Ineligibility {
-        .unconfirmed(release: metadata(of: member)?.report == nil ? member.version : nil)
     }
 
     private func troubles(of member: NodeStatus) -> [NodeTrouble]? {

@@ -43,13 +43,12 @@ package enum StatusReport {
                 isLeader: leader == member.id && member.state.isInReach,
                 runningCount: usage.count, capacity: member.metadata.capacity,
                 reserved: reserved, incarnation: member.incarnation,
-                version: member.metadata.release, labels: member.metadata.labels,
+                version: member.metadata.version, labels: member.metadata.labels,
                 allowsOutbound: offers?.outbound, enforcesLimits: offers?.limits,
                 eviction: membership.evictionStatus(of: member.id),
                 drain: member.state == .left || member.state == .evicted
                     ? nil : member.metadata.drain,
                 problems: member.state.isInReach ? problems : nil, faults: member.faults,
-                features: member.metadata.features,
                 allowsHostNetwork: NodeAbilities.allowsHostNetwork(member.metadata),
                 architecture: member.metadata.report?.architecture)
         }

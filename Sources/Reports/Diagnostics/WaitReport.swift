@@ -22,8 +22,6 @@ package final class WaitReport {
     let dispatcher: Dispatcher
     let clock: NodeClock
     let takesWork: Bool
-    /// Whether all nodes run a release that extends the retention of unfetched results.
-    let isUpgraded: Bool
     let ownTroubles: [NodeTrouble]
     let stuckCount: Int
     /// Since when each of this node's containers is frozen.
@@ -49,7 +47,6 @@ package final class WaitReport {
         outage = QuorumLoss(diagnosing: lock, membership)?.wait ?? lock.recoveryWait(at: now)
         (self.configuration, self.membership, self.lock) = (configuration, membership, lock)
         (self.table, self.images, self.dispatcher) = (table, content.images, dispatcher)
-        isUpgraded = content.features.isOpen(.release5)
         (self.clock, self.now, self.takesWork) = (clock, now, takesWork)
         (self.ownTroubles, self.stuckCount, self.frozen) = (ownTroubles, stuckCount, frozen)
     }
@@ -157,7 +154,7 @@ package final class WaitReport {
         dispatcher.arrays.report(record.listedID)?.complete(&status) { chunk in
             table.chunkRow(chunk).map { StatusReport.task($0, membership) }
         }
-        status.keeping = Keeping(of: record, table, membership, isExtended: isUpgraded)
+        status.keeping = Keeping(of: record, table, membership)
         return status
     }
 

@@ -59,11 +59,11 @@ package struct Reachability: Sendable {
         self.node = node
         pause = .seconds(min(max(members.count / 16, 1), 10))
         let ring = members.filter {
-            $0.state == .alive && $0.features >= .files && !$0.address.isLoopback
+            $0.state == .alive && !$0.address.isLoopback
         }
         let others = ring.firstIndex { $0.id == node }.map { ring[($0 + 1)...] + ring[..<$0] } ?? []
         let targets = others.prefix(Self.witnessCount)
-        witnesses = others.suffix(Self.witnessCount).filter { $0.features >= .release5 }
+        witnesses = Array(others.suffix(Self.witnessCount))
         peers = targets.map(Target.init).reduce(into: [:]) { $0[$1] = peers[$1] ?? Peer() }
         return targets.filter { peers[Target($0)]?.due ?? now <= now }
     }

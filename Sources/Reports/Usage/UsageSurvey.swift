@@ -2,7 +2,7 @@ import Gossip
 package import Messaging
 package import Model
 
-/// A message about daily totals, between nodes with `FeatureLevel.release7`.
+/// A message about daily totals, between nodes.
 enum UsageMessage: Hashable, Sendable {
     case query(UInt64, UsagePeriod)
     case answer(UInt64, NodeUsage)

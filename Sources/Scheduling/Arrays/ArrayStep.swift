@@ -16,8 +16,6 @@ struct ArrayContext {
     /// Whether the table and the lock have room for more closes.
     let mayClose: Bool
     let isLeaseHeld: Bool
-    /// Whether all nodes are new enough to read `FinalCancels`.
-    let namesCancels: Bool
 
     /// When to resume long work, so that other events run in between.
     var soon: Instant { now + TaskArrays.stepInterval }

@@ -1,4 +1,3 @@
-package import Content
 import Execution
 package import Gossip
 package import Lock
@@ -197,7 +196,7 @@ package struct TaskArrays: Sendable {
     /// Advances the next queued array by one step; `nil` if none is queued.
     package mutating func step(
         _ table: TaskTable, _ scheduler: Scheduler, _ membership: Membership, _ lock: LockNode,
-        _ features: FeatureGate, _ clock: WallClock, at now: Instant
+        _ clock: WallClock, at now: Instant
     ) -> [Action]? {
         lastStep = now
         if lock.pendingOperationCount == 0 { index.closing = [:] }
@@ -212,8 +211,7 @@ package struct TaskArrays: Sendable {
         let context = ArrayContext(
             now: now, place: ring.place(for: id), rank: Int(scheduler.stealer.lag(for: id)),
             windowCount: windowCount(of: id, nodeCount: ring.count), mayBegin: mayBegin,
-            mayClose: mayClose, isLeaseHeld: lock.holdsLease(at: now),
-            namesCancels: features.isOpen(.release4))
+            mayClose: mayClose, isLeaseHeld: lock.holdsLease(at: now))
         let step = tracked[id]?.step(context, table) {
             $0.state.isTerminal || !scheduler.isUnattended($0, membership)
         }
@@ -260,9 +258,8 @@ package struct TaskArrays: Sendable {
     }
 
     /// The outcome for closing a task that can never start; for an array, adds `FinalCancels`.
-    func close(of task: TaskID, as outcome: TaskOutcome, _ features: FeatureGate) -> TaskOutcome {
-        guard features.isOpen(.release4), let array = tracked[task] else { return outcome }
-        return array.namingCancels(outcome)
+    func close(of task: TaskID, as outcome: TaskOutcome) -> TaskOutcome {
+        tracked[task]?.namingCancels(outcome) ?? outcome
     }
 
     /// What clients see of an array; `nil` for any other task.

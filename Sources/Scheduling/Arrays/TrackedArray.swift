@@ -133,8 +133,7 @@ package struct TrackedArray: Sendable {
             let hasAll = closer.hasAllResults(progress, context, into: &step)
             if hasAll, !hasAllResults { (hasAllResults, isChanged) = (true, true) }
             if hasAll, outcome == nil, findCause(context, table, into: &step) {
-                let end = context.namesCancels ? namingCancels(finalOutcome) : finalOutcome
-                closer.close(as: end, context, into: &step)
+                closer.close(as: namingCancels(finalOutcome), context, into: &step)
             }
         } else {
             closer.giveUpCollected(

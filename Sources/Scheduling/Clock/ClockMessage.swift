@@ -1,7 +1,7 @@
 import Messaging
 import Model
 
-/// A datagram for comparing wall clocks, sent by nodes with `FeatureLevel.schedules`.
+/// A datagram for comparing wall clocks.
 enum ClockMessage: Equatable {
     /// Asks for the time. `sent` is the sender's monotonic clock, which the answer repeats.
     case query(sent: Instant)
@@ -33,7 +33,7 @@ extension ClockMessage: WireCodable {
 }
 
 extension Action {
-    /// Sends a datagram to a peer, which must have `FeatureLevel.schedules`.
+    /// Sends a datagram to a peer.
     static func send(clock message: ClockMessage, to peer: NodeID) -> Action {
         .send(.clock(message.encoded[...]), to: peer, via: .datagram)
     }

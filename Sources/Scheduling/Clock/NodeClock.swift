@@ -9,14 +9,11 @@ package struct NodeClock: Sendable {
     /// Tracks the time that most nodes' clocks have passed.
     package var agreement: ClockAgreement
     private var watch = ClockWatch()
-    /// Whether this node has `FeatureLevel.schedules`.
-    private let isCompared: Bool
 
     /// Starts the clock from a first reading of the time of day.
     package init(_ wallTime: WallTime, _ configuration: some SchedulingSettings, at now: Instant) {
         wall = WallClock(wallTime, at: now)
         agreement = ClockAgreement(mutation: configuration.mutation)
-        isCompared = configuration.features >= .schedules
     }
 
     /// The latest time that this node's clock and most of its peers' have passed; may go backwards.
@@ -61,7 +58,7 @@ package struct NodeClock: Sendable {
     /// Handles a peer's `ClockMessage`.
     package mutating func received(_ bytes: [UInt8], from peer: NodeID, at now: Instant) -> [Action]
     {
-        guard isCompared, let message = try? ClockMessage(decoding: bytes) else {
+        guard let message = try? ClockMessage(decoding: bytes) else {
             return [.drop("malformed payload")]
         }
         if case .answer(let time, let sent) = message {

@@ -1,4 +1,3 @@
-package import Content
 import Execution
 package import Gossip
 package import Lock
@@ -41,8 +40,6 @@ package struct StartGate: Sendable {
 
     private let node: NodeID
     private let mutation: NodeMutation?
-    /// Whether this node has `FeatureLevel.arrays`.
-    private let isEnabled: Bool
     private var graph: DependencyGraph
     private var retries = RetryPins()
     private var closes = CloseQueue()
@@ -54,7 +51,6 @@ package struct StartGate: Sendable {
     init(node: NodeID, _ configuration: some SchedulingSettings) {
         self.node = node
         mutation = configuration.mutation
-        isEnabled = configuration.features >= .arrays
         graph = DependencyGraph(mutation: mutation)
     }
 
@@ -76,7 +72,6 @@ package struct StartGate: Sendable {
     mutating func taskChanged(
         _ task: TaskID, _ table: TaskTable, _ ring: CandidateRing, at now: Instant
     ) -> [Action] {
-        guard isEnabled else { return [] }
         let record = table.record(task)
         var changes = graph.update(task, record, table)
         for retry in [task] + changes.uploadSources {
@@ -148,13 +143,13 @@ package struct StartGate: Sendable {
     /// The due requests to close tasks, as many as the lock can queue; call it after every event.
     package mutating func dueCloses(
         _ lock: LockNode, _ table: TaskTable, _ membership: Membership, _ arrays: TaskArrays,
-        _ features: FeatureGate, at now: Instant
+        at now: Instant
     ) -> [Action] {
         let room = CloseQueue.queuedMax - lock.pendingOperationCount
         return closes.take(room: room, looksMax: table.configuration.sliceSize, at: now) {
             [graph] task in
             StartGate.step(for: table.record(task), graph, membership) {
-                arrays.close(of: task, as: $0, features)
+                arrays.close(of: task, as: $0)
             }
         }
     }

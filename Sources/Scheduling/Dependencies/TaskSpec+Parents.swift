@@ -45,21 +45,6 @@ extension TaskSpec {
             "can't match members with those of task \(parent.id): both tasks must be arrays with "
                 + "--chunk 1; use --after to wait for all of it")
     }
-
-    /// Refuses an `--upload-from` parent that retries an array, while any node is older than 0.3.0.
-    ///
-    /// Those nodes would omit the files of the array's earlier tries.
-    func checkRetriedParents(_ table: TaskTable, _ features: FeatureGate) throws(Refusal) {
-        guard !features.isOpen(.release3) else { return }
-        for dependency in dependencies where dependency.upload != nil {
-            guard table.record(dependency.parent)?.spec.retried.isEmpty == false else { continue }
-            throw Refusal(
-                .conflict,
-                "can't upload from task \(dependency.parent) while some nodes are older than "
-                    + "0.3.0: it is a retry, and they would leave out the files of the earlier "
-                    + "members; upgrade them, or fetch the files with `client cp` and send them")
-        }
-    }
 }
 
 extension Dependency {

@@ -1,7 +1,7 @@
 package import Messaging
 package import Model
 
-/// A message that replicates limits between nodes with `FeatureLevel.release3`.
+/// A message that replicates limits between nodes.
 typealias LimitMessage = RegisterMessage<LimitTable.Row>
 
 /// One node's replica of the submitters' limits, a map of registers that is also saved to disk.

@@ -33,8 +33,6 @@ package struct LimitTable: RegisterMap {
     private(set) var fingerprint: UInt64 = 0
     /// How many registers hold an actual limit (`atMost`).
     private var amountCount = 0
-    /// Whether a register is about time, even an unset one; releases before 0.7.0 cannot read those.
-    package private(set) var hasTimeRows = false
 
     // MARK: Changes
 
@@ -51,7 +49,6 @@ package struct LimitTable: RegisterMap {
         }
         registers[row.key] = row
         account(for: row, by: 1)
-        hasTimeRows = hasTimeRows || row.key.kind.isTime
         return true
     }
 
@@ -66,8 +63,7 @@ package struct LimitTable: RegisterMap {
             throw Refusal(
                 .invalid, "no limit is named; give gpus, cpus, memory, tasks or a timeout")
         }
-        let settings = change.settings.filter { hasTimeRows || !$0.isTime || $1 != .unset }
-        let rows = settings.map { kind, setting in
+        let rows = change.settings.map { kind, setting in
             let key = Key(submitter: submitter, kind: kind)
             let stamp = max(UInt64(clamping: wall.milliseconds), (registers[key]?.stamp ?? 0) + 1)
             return Row(key: key, setting: setting, stamp: min(stamp, Self.stampMax))

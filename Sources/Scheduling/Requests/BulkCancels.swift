@@ -32,12 +32,12 @@ struct BulkCancels: Sendable {
         throw Refusal(.invalid, "a request names at most \(namedCountMax) tasks; split the list")
     }
 
-    /// Starts a bulk cancel; `peers` are the reachable peers that support `CancelHolds`.
+    /// Starts a bulk cancel; `peers` are the reachable peers.
     mutating func start(
         _ filter: TaskFilter, of submitter: String?, by author: TaskUpdates? = nil,
         for request: RequestID, number: UInt64,
         peers: [NodeID],
-        hasOlderPeers: Bool, _ holds: CancelHolds, _ table: TaskTable, at now: Instant
+        _ holds: CancelHolds, _ table: TaskTable, at now: Instant
     ) throws(Refusal) -> [Action] {
         guard CancelSelection.isWithinBounds(filter) else {
             throw Refusal(
@@ -52,7 +52,7 @@ struct BulkCancels: Sendable {
         guard let last = table.tasks.lastKey else { return [.reply(request, .canceled([]))] }
         cancels[number] = BulkCancel(
             CancelSelection(number: number, filter: filter, lastTask: last, submitter: submitter),
-            by: author, for: request, peers: peers, hasOtherPeers: hasOlderPeers, at: now)
+            by: author, for: request, peers: peers, hasOtherPeers: false, at: now)
         return advance(number, table, at: now)
     }
 

@@ -11,7 +11,6 @@ package struct CancelSelection: Equatable, Sendable {
     var lastTask: TaskID
     /// The submitter whose tasks are canceled; `nil` for all.
     ///
-    /// Only peers with `FeatureLevel.schedules` understand this field.
     var submitter: String?
 
     /// How many names, and how many labels, a filter may have.
@@ -44,7 +43,7 @@ package struct CancelSelection: Equatable, Sendable {
     }
 }
 
-/// A bulk cancel's message between nodes with `FeatureLevel.arrays`; delivery is unreliable.
+/// A bulk cancel's message between nodes; delivery is unreliable.
 enum CancelMessage: Equatable {
     /// Asks a peer not to start these tasks for `CancelHolds.lifetime`; repeated during the cancel.
     case hold(CancelSelection)
@@ -93,7 +92,7 @@ extension CancelMessage: WireCodable {
 }
 
 extension Action {
-    /// Sends a message to a peer, which must have `FeatureLevel.arrays`.
+    /// Sends a message to a peer.
     static func send(cancel message: CancelMessage, to peer: NodeID) -> Action {
         .send(.cancel(message.encoded[...]), to: peer)
     }

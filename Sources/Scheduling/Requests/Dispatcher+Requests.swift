@@ -31,17 +31,14 @@ package struct AdmissionContext {
 
     var isActive: Bool { moment.isActive }
     var now: Instant { moment.now }
-    fileprivate var features: FeatureGate { content.features }
 
     fileprivate func checkTakesUpdates() throws(Refusal) {
-        if let refusal = features.refusal(of: .release7, to: "update a task") { throw refusal }
         if hasHandedOver { throw .leavingNode }
     }
 
-    /// The register that says who cancels a task; `nil` while some node is too old for it.
+    /// The register that says who cancels a task, if that is known.
     fileprivate func cancel(by author: String?) -> TaskUpdates? {
-        guard let author, features.isOpen(.release7) else { return nil }
-        return TaskUpdates(canceledBy: author, at: moment.wall)
+        author.map { TaskUpdates(canceledBy: $0, at: moment.wall) }
     }
 }
 
@@ -161,12 +158,9 @@ extension Dispatcher {
         _ context: AdmissionContext, _ counter: inout QueryCounter
     ) throws(Refusal) -> [Action] {
         if context.hasHandedOver { throw .leavingNode }
-        let peers = context.features.peers(with: submitter == nil ? .arrays : .schedules)
         return try bulkCancels.start(
             filter, of: submitter, by: context.cancel(by: author), for: id, number: counter.next(),
-            peers: peers,
-            hasOlderPeers: peers.count < context.peerCount, gate.holds, context.table,
-            at: context.now)
+            peers: context.content.peers, gate.holds, context.table, at: context.now)
     }
 
     /// Handles a peer's `CancelMessage`.
@@ -185,13 +179,8 @@ extension Dispatcher {
         _ request: ScheduleRequest, for id: RequestID, _ context: AdmissionContext,
         _ clock: inout NodeClock, using random: inout SeededGenerator
     ) throws(Refusal) -> [Action] {
-        if case .add = request, let refusal = context.features.refusal(of: .schedules) {
-            throw refusal
-        }
         if context.hasHandedOver { throw .leavingNode }
-        let plan = try schedules.requests.plan(
-            request, id, context.table, context.moment,
-            mayRepeat: context.features.isOpen(.release3))
+        let plan = try schedules.requests.plan(request, id, context.table, context.moment)
         if case .held = plan { clock.agreement.refresh(at: context.now) }
         return switch plan {
         case .submit(let spec, let task, let ack):
@@ -207,17 +196,6 @@ extension Dispatcher {
     package mutating func changeLimits(
         _ change: LimitChange, for id: RequestID, _ context: AdmissionContext
     ) throws(Refusal) -> [Action] {
-        if change.settings.contains(where: { $0.isTime && $1 != .unset }),
-            let refusal = context.features.refusal(of: .release7, to: "limit the time of tasks")
-        {
-            throw refusal
-        }
-        // Unsetting a limit is allowed even if some node is too old to support limits.
-        if change.settings.values.contains(where: { $0 != .unset }),
-            let refusal = context.features.refusal(of: .release3, to: "enforce limits")
-        {
-            throw refusal
-        }
         if context.hasHandedOver { throw .leavingNode }
         return try limits.change(change, for: id, wall: context.moment.wall, at: context.now)
     }
@@ -231,9 +209,9 @@ extension Dispatcher {
         _ spec: TaskSpec, as task: TaskID, ack: AckLevel, _ context: AdmissionContext
     ) throws(Refusal) -> Submission {
         let (known, wall) = (context.table.record(task)?.submittedSpec, context.moment.wall)
+        if known == nil { try context.membership.checkTasksStayInRelease() }
         var spec = try context.content.data.catalog.resolving(spec, known: known, at: wall)
-        spec.prepareForUpdates(
-            known: known, mayUpdate: context.features.isOpen(.release7), at: wall)
+        spec.prepareForUpdates(known: known, at: wall)
         if !mutation.isOn(.ignoresTimeoutLimit) {
             try limits.table.settleTime(of: &spec, known: known)
         }
@@ -241,7 +219,7 @@ extension Dispatcher {
         spec.dataHolders = dataHolders(of: spec, context)
         let submission = try Submission(
             spec, as: task, ack: ack, context.table, context.content.images.catalog,
-            context.membership.members, context.features, mutation)
+            context.membership.members, mutation)
         if !submission.isRepeat,
             let refusal = arrays.refusal(of: spec) ?? ledger.refusal(of: spec, arrays)
         {
@@ -264,8 +242,7 @@ extension Dispatcher {
 
     /// The nodes that probably store a new task's largest tree; empty if it is quick to fetch.
     private func dataHolders(of spec: TaskSpec, _ context: AdmissionContext) -> [NodeID] {
-        guard context.features.isOpen(.release6),
-            let tree = (spec.uploads + spec.dataTrees).max(by: { $0.sizeBytes < $1.sizeBytes }),
+        guard let tree = (spec.uploads + spec.dataTrees).max(by: { $0.sizeBytes < $1.sizeBytes }),
             dataWaits.isLarge(tree)
         else { return [] }
         let holders = context.content.likelyHolders(of: tree.digest, from: context.table.node)

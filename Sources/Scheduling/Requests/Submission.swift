@@ -20,23 +20,17 @@ struct Submission: Sendable {
     /// Validates a spec, which may be a resubmission of a known task with the same ID.
     init(
         _ requested: TaskSpec, as task: TaskID, ack: AckLevel, _ table: TaskTable,
-        _ catalog: ImageCatalog, _ members: [MemberInfo], _ features: FeatureGate,
-        _ mutation: NodeMutation?
+        _ catalog: ImageCatalog, _ members: [MemberInfo], _ mutation: NodeMutation?
     ) throws(Refusal) {
         let known = table.record(task)?.submittedSpec
-        if known == nil, let refusal = features.refusal(of: requested.requiredFeatures) {
-            throw refusal
-        }
         self.task = task
         var resolved = try Submission.resolvingImage(of: requested, known: known, catalog)
-        // Keep the first submitter: a retry may use another API token, and older nodes record none.
+        // Keep the first submitter: a retry may use another API token.
         if let known { (resolved.submitter, resolved.account) = (known.submitter, known.account) }
         if let known { resolved.submittingTask = known.submittingTask }
         if let known { resolved.accountName = known.accountName }
         if let known { resolved.hasTrustedSubmitter = known.hasTrustedSubmitter }
-        // Reuse the stored sketches: a resubmission must match the stored spec, which has none if
-        // an older node accepted it.
-        resolved.sketches = known?.sketches ?? (features.isOpen(.release3) ? resolved.sketches : [])
+        if let known { resolved.sketches = known.sketches }
         if let known { resolved.dataHolders = known.dataHolders }
         if let first = known?.schedule {
             resolved.schedule?.start = first.start
@@ -48,17 +42,11 @@ struct Submission: Sendable {
             resolved.files = TaskFiles(inputs: nil)
         }
         if known == nil { try resolved.checkPlace(as: task, in: table) }
-        if known == nil { try resolved.checkRetriedParents(table, features) }
         resolved = try resolved.resolvingParents(as: task, known: known, table)
         if let known {
             resolved.architecture = known.architecture
         } else {
             try resolved.chooseArchitecture(catalog, table, members, mutation)
-            if let kind = resolved.architecture,
-                let refusal = features.refusal(of: .release8, to: "run tasks on \(kind)")
-            {
-                throw refusal
-            }
         }
         spec = resolved
         try Submission.validateArray(spec)

@@ -35,11 +35,9 @@ struct ScheduleRequests: Sendable {
     var isEmpty: Bool { held.isEmpty }
 
     /// Validates and plans a request about a schedule.
-    ///
-    /// `mayRepeat` is whether all nodes support the hour that repeats when daylight saving ends.
     mutating func plan(
         _ request: ScheduleRequest, _ id: RequestID, _ table: TaskTable,
-        _ context: ScheduleContext, mayRepeat: Bool
+        _ context: ScheduleContext
     ) throws(Refusal) -> Plan {
         let time = released.removeValue(forKey: id)
         switch request {
@@ -48,7 +46,7 @@ struct ScheduleRequests: Sendable {
             guard let time else { return try hold(request, id, context.now) }
             spec.schedule?.start = zone.latestDue(at: time)
             let expression = spec.schedule.flatMap { try? CronExpression($0.cron) }
-            let repeats = mayRepeat && zone != .utc && expression?.isWildcard == true
+            let repeats = zone != .utc && expression?.isWildcard == true
             spec.schedule?.repeatsAfter = repeats ? time : nil
             return .submit(spec, id: task, ack: ack)
         case .pause(let schedule):

@@ -27,8 +27,6 @@ package struct Schedules: Sendable {
     /// The most skipped runs that are reported to the lock at once.
     private static let reportedRunsMax = 4_096
 
-    /// Whether this node has `FeatureLevel.schedules`.
-    private let isEnabled: Bool
     private var tracked: [TaskID: TrackedSchedule] = [:]
     /// Each open run's schedule, needed if the run is collected before this node sees it close.
     private var openRuns: [TaskID: TaskID] = [:]
@@ -41,8 +39,7 @@ package struct Schedules: Sendable {
     var requests = ScheduleRequests()
 
     /// Reads the schedules of a restored table.
-    init(_ configuration: some SchedulingSettings, _ table: TaskTable, at now: Instant) {
-        isEnabled = configuration.features >= .schedules
+    init(_ table: TaskTable, at now: Instant) {
         lastStep = now
         for schedule in table.scheduleRecords {
             for record in [schedule] + table.openRuns(of: schedule.id) { changed(record.id, table) }
@@ -57,9 +54,7 @@ package struct Schedules: Sendable {
     /// Grants are included because releasing the claim changes no record, yet the run must then be
     /// offered again.
     package mutating func changed(_ task: TaskID, _ table: TaskTable) {
-        guard isEnabled, let record = table.record(task),
-            record.spec.scheduleRole != nil
-        else { return }
+        guard let record = table.record(task), record.spec.scheduleRole != nil else { return }
         if let schedule = record.spec.schedule {
             // The spec may have changed, since merging two submissions with the same ID keeps only
             // one of them.

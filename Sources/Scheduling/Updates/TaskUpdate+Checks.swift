@@ -66,15 +66,14 @@ extension TaskUpdate {
 }
 
 extension TaskSpec {
-    /// Stamps `--first`, and drops the fields for updates and messages that are of no use, or that
-    /// some node would not understand; a resubmission keeps what the `known` spec has.
-    mutating func prepareForUpdates(known: TaskSpec?, mayUpdate: Bool, at wall: WallTime) {
+    /// Stamps `--first`, and drops the fields for updates and messages that are of no use; a
+    /// resubmission keeps what the `known` spec has.
+    mutating func prepareForUpdates(known: TaskSpec?, at wall: WallTime) {
         if firstSince != nil { firstSince = known?.firstSince ?? wall }
         if notify == .attached || notify == nil && known?.notify == .attached {
-            notify = known.map(\.notify) ?? (mayUpdate ? .attached : nil)
+            notify = known.map(\.notify) ?? .attached
         }
         let isOfUse = array.map { $0.parallelMax < min($0.chunkCount, gateWidth) } == true
-        parallelCeiling =
-            known.map(\.parallelCeiling) ?? (mayUpdate && isOfUse ? parallelCeiling : nil)
+        parallelCeiling = known.map(\.parallelCeiling) ?? (isOfUse ? parallelCeiling : nil)
     }
 }

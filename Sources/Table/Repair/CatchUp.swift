@@ -109,19 +109,19 @@ struct CatchUp: Sendable {
     ///
     /// `reached` is the dot for which the peer sent the last of them, if that is known.
     mutating func took(
-        from peer: NodeID, reached: Dot?, hasNews: Bool, _ end: ReplyEnd, _ io: TableIO
+        from peer: NodeID, reached: Dot?, hasNews: Bool, isMore: Bool, _ io: TableIO
     ) -> Bool {
-        if hasNews, end != .complete, transfer == nil {
-            guard !io.configuration.mutation.isOn(.asksEveryPeer) else { return end == .cut }
+        if hasNews, isMore, transfer == nil {
+            guard !io.configuration.mutation.isOn(.asksEveryPeer) else { return true }
             transfer = Transfer(supplier: peer, until: io.now)
         }
         if hasNews { transfer?.hasNews = true }
         guard var current = transfer, current.supplier == peer else { return false }
         if hasNews { (current.until, failed) = (io.now + wait, []) }
         current.next = reached ?? current.next
-        if end == .complete, !current.isPartial { current.next = nil }
-        transfer = end == .open || current.hasNews ? current : nil
-        return end != .open && current.hasNews
+        if !isMore, !current.isPartial { current.next = nil }
+        transfer = current.hasNews ? current : nil
+        return current.hasNews
     }
 
     /// The part of `context` to show the supplier next; `nil` ends the transfer.
@@ -138,25 +138,6 @@ struct CatchUp: Sendable {
         transfer?.hasNews = false
         transfer?.until = now + wait
         return DotPage(lower: lower, upper: upper, set: set)
-    }
-}
-
-/// What follows some records of a reply.
-enum ReplyEnd: Sendable {
-    /// More records of the same reply.
-    case open
-    /// Nothing, but the sender has more for the next request.
-    case cut
-    /// Nothing; the sender has answered the whole request.
-    case complete
-
-    /// Classifies a `records` message.
-    ///
-    /// Releases up to 0.7.0 reply with several messages, of which all but the last are nearly full.
-    /// A wrong guess costs one request or one timeout.
-    init(isMore: Bool, sizeBytes: Int) {
-        let isFull = sizeBytes >= TableConfiguration.messageSizeBytesMax / 8 * 7
-        self = isMore ? .cut : isFull ? .open : .complete
     }
 }
 

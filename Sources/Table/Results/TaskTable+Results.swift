@@ -90,11 +90,9 @@ extension TaskTable {
     /// Until when an ended task is kept, unless a history limit removes it earlier.
     ///
     /// Cluster downtime does not count, so the task may stay longer.
-    package func keptUntil(_ record: TaskRecord, _ summary: ResultSummary, isExtended: Bool)
-        -> WallTime?
-    {
+    package func keptUntil(_ record: TaskRecord, _ summary: ResultSummary) -> WallTime? {
         guard let end = record.closed else { return nil }
-        guard isExtended, let long = closed.awaitedRetention(of: record) else {
+        guard let long = closed.awaitedRetention(of: record) else {
             return end + closed.retention(of: record)
         }
         if summary.tally.isAwaited { return end + long }

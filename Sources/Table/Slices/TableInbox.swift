@@ -44,7 +44,7 @@ struct TableMerge: Sendable {
     enum Ending: Sendable {
         case push(ack: UInt64)
         /// `reached` is the dot for which the sender sent the last record, if that is known.
-        case records(voids: [TableMessage.VoidDots], reached: Dot?, ReplyEnd)
+        case records(voids: [TableMessage.VoidDots], reached: Dot?, isMore: Bool)
     }
 
     let sender: NodeID

@@ -20,7 +20,8 @@ final class FileCluster {
     final class Machine {
         var core: RunningNode? { didSet { meter = core.map(WorkMeter.init) } }
         private(set) var meter: WorkMeter?
-        var features: FeatureLevel
+        /// The version with which the daemon starts.
+        var version: String
         /// The machine's ID, which changes when the disk is restored elsewhere.
         var identity: MachineID?
         var disk: [DurableSpace: [[UInt8]: [UInt8]]] = [:]
@@ -50,11 +51,9 @@ final class FileCluster {
         /// The offset that is added to the simulated `now` to give this machine's wall clock time.
         var clockLead = Duration.zero
         var zones = ["UTC": ZoneRules.utc]
-        /// How many messages about trees this node has received and could not decode.
-        var blobMessageCount = 0
 
-        init(features: FeatureLevel) {
-            self.features = features
+        init(version: String) {
+            self.version = version
         }
     }
 
@@ -83,9 +82,10 @@ final class FileCluster {
     static let timing = BlobTiming(profile: .local)
     static let treeBytes: UInt64 = 100
 
-    /// Forms a cluster; the nodes in `older` announce no feature level.
+    /// Forms a cluster whose nodes have one version.
     init(
-        _ count: Int, older: Set<Int> = [], mutation: NodeMutation? = nil, isReadable: Bool = false,
+        _ count: Int, version: String = SoftwareVersion.text, mutation: NodeMutation? = nil,
+        isReadable: Bool = false,
         history: HistoryLimits = HistoryLimits(),
         configure: @escaping (Int, inout NodeConfiguration) -> Void = { _, _ in }
     ) throws {
@@ -93,7 +93,7 @@ final class FileCluster {
         self.isReadable = isReadable
         self.mutation = mutation
         self.history = history
-        for index in 0..<count { try add(older.contains(index) ? .initial : .current) }
+        for _ in 0..<count { try add(version: version) }
         run(for: .seconds(8))
     }
 
@@ -119,9 +119,9 @@ final class FileCluster {
 
     /// Starts a new node; returns the answer to its join.
     @discardableResult
-    func add(_ features: FeatureLevel = .current) throws -> NodeReply? {
+    func add(version: String = SoftwareVersion.text) throws -> NodeReply? {
         let index = machines.count
-        machines.append(Machine(features: features))
+        machines.append(Machine(version: version))
         try start(index, index == 0 ? .bootstrap(nonce: 3) : .join)
         guard index > 0, case .token(let token, _)? = reply(0, .issueToken(lifetime: .seconds(60)))
         else { return nil }
@@ -150,8 +150,7 @@ final class FileCluster {
             capacity: Resources(cpuMillis: 1_000, memoryBytes: 1 << 30))
         configuration.profile = .local
         configuration.labels = ["node=\(index)"]
-        configuration.features = machine.features
-        if machine.features < .release3 { configuration.version = "0.1.0" }
+        configuration.version = machine.version
         configuration.mutation = mutation
         configuration.history = history
         if isReadable { configuration.signatures = UnencryptedSignatures() }
@@ -340,7 +339,6 @@ final class FileCluster {
             if let event = service.take(post, id) { events.append((index, event)) }
         case .reply(let request, let reply): replies[request] = reply
         case .observe(.notice(.warning, let text, _)): machine.warnings.append(text)
-        case .observe(.dropped("malformed blob message")): machine.blobMessageCount += 1
         default: break
         }
     }

@@ -14,7 +14,6 @@ final class ImageBench {
     /// The image parts in one node's store.
     struct Store {
         var parts: [ImageDigest: [UInt8]] = [:]
-        var partial: [ImageDigest: [UInt8]] = [:]
         var failure: String?
         /// Whether the store serves corrupt bytes.
         var isDamaged = false
@@ -37,11 +36,14 @@ final class ImageBench {
     private(set) var copies: [RequestID: Int] = [:]
     private(set) var refused: [RequestID: Refusal] = [:]
     private(set) var sentBytes = 0
+    /// The source of each fetch.
     private(set) var asks: [Int] = []
     var cut: Set<Int> = []
     /// Nodes that receive messages but send none.
     var mute: Set<Int> = []
     private var queue: [(from: Int, to: Int, bytes: [UInt8])] = []
+    /// The fetches from mute nodes, each with the time at which it fails.
+    private var stalls: [(due: Instant, node: Int, image: ImageDigest)] = []
     private var lastRequest: UInt64 = 0
 
     init(_ count: Int) {
@@ -106,11 +108,6 @@ final class ImageBench {
         image.parts.allSatisfy { stores[index].parts[ImageBench.digest($0)] == $0 }
     }
 
-    /// Enables blob fetches among these nodes; the others act as an older version.
-    func upgrade(_ upgraded: [Int]) {
-        for index in upgraded { replicas[index].blobPeers = upgraded.map(ImageBench.id) }
-    }
-
     /// Gives each replica the list of its reachable peers.
     func share() {
         for index in replicas.indices {
@@ -123,8 +120,14 @@ final class ImageBench {
     func run(for span: Duration) {
         let end = now + span
         deliver()
-        while let next = replicas.compactMap(\.nextDeadline).min(), next <= end {
+        while let next = (replicas.compactMap(\.nextDeadline) + stalls.map(\.due)).min(),
+            next <= end
+        {
             now = max(now, next)
+            while let stall = stalls.first, stall.due <= now {
+                stalls.removeFirst()
+                step(stall.node, .fetched(stall.image, .peerFailed("it did not answer")))
+            }
             for index in replicas.indices {
                 if let due = replicas[index].nextDeadline, due <= now {
                     step(index, .deadlineReached)
@@ -145,7 +148,6 @@ final class ImageBench {
             let (from, to, bytes) = queue.removeFirst()
             guard !cut.contains(from), !cut.contains(to), !mute.contains(from) else { continue }
             sentBytes += bytes.count
-            if case .ask? = try? ImageMessage(decoding: bytes) { asks.append(to) }
             step(to, .received(bytes, from: ImageBench.id(from)))
         }
     }
@@ -166,7 +168,8 @@ final class ImageBench {
                 case .store(let command):
                     events.append(.store(perform(command, on: index)))
                 case .fetch(let digest, let peer):
-                    events.append(.fetched(digest, fetch(digest, from: peer, to: index)))
+                    guard let result = fetch(digest, from: peer, to: index) else { break }
+                    events.append(.fetched(digest, result))
                 case .ready(let digest): ready[index, default: []].append(digest)
                 case .unavailable(_, let reason):
                     unavailable[index, default: []].append(reason)
@@ -179,11 +182,17 @@ final class ImageBench {
         }
     }
 
-    /// Simulates the driver's handling of `BlobCommand.fetch`.
-    private func fetch(_ digest: ImageDigest, from peer: NodeID, to index: Int) -> FetchResult {
-        guard let source = replicas.firstIndex(where: { $0.node == peer }), !mute.contains(source)
-        else { return .peerFailed("it did not answer") }
+    /// Simulates the driver's handling of `BlobCommand.fetch`; `nil` if the source is silent.
+    private func fetch(_ digest: ImageDigest, from peer: NodeID, to index: Int) -> FetchResult? {
+        guard let source = replicas.firstIndex(where: { $0.node == peer }) else { return .missing }
+        asks.append(source)
+        guard !mute.contains(source) else {
+            stalls.append((now + .seconds(5), index, digest))
+            return nil
+        }
         guard stores[source].parts[digest] != nil else { return .missing }
+        guard !stores[source].isDamaged else { return .peerFailed("it sent corrupt data") }
+        if let failure = stores[index].failure { return .storeFailed(failure) }
         for part in [digest] + (manifests[digest] ?? []) {
             stores[index].parts[part] = stores[source].parts[part]
         }
@@ -193,53 +202,9 @@ final class ImageBench {
     private func perform(_ command: ImageStoreCommand, on index: Int) -> ImageStoreEvent {
         switch command {
         case .check(let digest):
-            guard stores[index].parts[digest] != nil else {
-                let size = stores[index].partial[digest]?.count ?? 0
-                return .stock(
-                    digest,
-                    .lacks([
-                        ImagePart(
-                            digest: digest, sizeBytesMax: ImagePart.manifestSizeBytesMax,
-                            presentBytes: UInt64(size))
-                    ]))
-            }
-            let missing = (manifests[digest] ?? []).filter { stores[index].parts[$0] == nil }
-            guard !missing.isEmpty else { return .stock(digest, .complete) }
-            return .stock(
-                digest,
-                .lacks(
-                    missing.map {
-                        ImagePart(
-                            digest: $0, sizeBytesMax: 4 << 20,
-                            presentBytes: UInt64(stores[index].partial[$0]?.count ?? 0))
-                    }))
-        case .read(let read, let part, let offset):
-            guard let bytes = stores[index].parts[part], offset <= bytes.count else {
-                return .read(read, nil)
-            }
-            var excerpt = Array(bytes[Int(offset)...].prefix(ImageChunk.sizeBytesMax))
-            if stores[index].isDamaged, !excerpt.isEmpty { excerpt[0] ^= 1 }
-            return .read(
-                read,
-                ImageChunk(offset: offset, bytes: excerpt, totalBytes: UInt64(bytes.count)))
-        case .write(let image, let part, let chunk):
-            return .written(image: image, part: part, write(part, chunk, on: index))
+            let parts = [digest] + (manifests[digest] ?? [])
+            let isComplete = parts.allSatisfy { stores[index].parts[$0] != nil }
+            return .stock(digest, isComplete ? .complete : .incomplete)
         }
-    }
-
-    private func write(
-        _ part: ImageDigest, _ chunk: ImageChunk, on index: Int
-    ) -> ImageWriteResult {
-        if let failure = stores[index].failure { return .failed(reason: failure) }
-        var bytes = Array((stores[index].partial[part] ?? []).prefix(Int(chunk.offset)))
-        bytes += chunk.bytes
-        guard bytes.count == chunk.totalBytes else {
-            stores[index].partial[part] = bytes
-            return .stored(next: UInt64(bytes.count))
-        }
-        stores[index].partial[part] = nil
-        guard ImageBench.digest(bytes) == part else { return .corrupt }
-        stores[index].parts[part] = bytes
-        return .finished
     }
 }

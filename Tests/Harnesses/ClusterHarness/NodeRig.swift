@@ -200,7 +200,7 @@ struct NodeRig {
             case .blobs(.storeOutputs(let id, _)) where storesOutputs:
                 events.append(.blobs(.outputsStored(id, AttemptOutputs())))
             case .image(.check(let image)) where lacksImages:
-                events.append(.image(.stock(image, .lacks([]))))
+                events.append(.image(.stock(image, .incomplete)))
             case .measure(let id, _): measured.append(id)
             case .armGuard(let until): guardDeadline = until
             case .execSession(let id, let container, let key, let command):

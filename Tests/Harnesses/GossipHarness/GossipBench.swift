@@ -130,7 +130,7 @@ final class GossipBench {
         case .duplicateRefused: originals.insert(address)
         case .refusedAsDuplicate: stopped.insert(address)
         case .left, .ringChanged, .ownEviction, .keyRotated, .superseded, .piggybackReceived,
-            .olderJoinerRefused, .remoteJoinerRefused:
+            .olderJoinerRefused, .olderNodeRefused, .remoteJoinerRefused:
             break
         }
     }

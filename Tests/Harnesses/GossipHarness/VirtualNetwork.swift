@@ -10,6 +10,8 @@ final class VirtualNetwork {
         var key: NodeKey
         /// The key of a pending rotation, stored beside the current key.
         var nextKey: NodeKey?
+        /// The version with which the process starts.
+        var version = "1"
         var membership: Membership?
         /// The key with which the machine authenticates in stream handshakes.
         var streamKey: PublicKey?
@@ -141,11 +143,13 @@ final class VirtualNetwork {
         if let key { machines[number].key = key }
         var configuration = GossipConfiguration(profile: profile)
         configuration.mutation = mutation
+        var metadata = VirtualNetwork.metadata(number)
+        metadata.version = machines[number].version
         let membership = try Membership(
             key: machines[number].key, next: machines[number].nextKey,
             bootID: BootID(0xB007_0000 + boots), scheme: scheme,
             configuration: configuration,
-            metadata: VirtualNetwork.metadata(number),
+            metadata: metadata,
             advertise: address ?? VirtualNetwork.address(number), genesis: genesis,
             restored: image, seed: random.next(), wallTime: wallTime, at: now)
         machines[number].isFrozen = false
@@ -238,7 +242,7 @@ final class VirtualNetwork {
         case .joinRefused(let refusal): machines[number].notes.refusal = refusal
         case .joinUnreachable: machines[number].notes.isUnreachable = true
         case .dropped(let reason): machines[number].notes.dropped[reason, default: 0] += 1
-        case .olderJoinerRefused, .remoteJoinerRefused: break
+        case .olderJoinerRefused, .olderNodeRefused, .remoteJoinerRefused: break
         case .duplicateRefused(let address):
             machines[number].notes.duplicatesRefused.append(address)
         case .refusedAsDuplicate(let address, _): machines[number].notes.original = address

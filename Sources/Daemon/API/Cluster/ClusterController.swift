@@ -25,12 +25,12 @@ struct ClusterController: Sendable {
     func access(_ context: APIContext) async throws -> Response {
         var view = AccessView(context.caller)
         let offer = try await driver.read {
-            ($0.configuration.labels, $0.configuration.allowsHostNetwork, $0.isOpen(.release4))
+            ($0.configuration.labels, $0.configuration.allowsHostNetwork)
         }
         view.sharedDirs = SharedFolder.paths(in: offer.0).filter {
             context.caller.task?.shares($0) ?? true
         }
-        (view.hostNetwork, view.withClient) = (offer.1, offer.2)
+        (view.hostNetwork, view.withClient) = (offer.1, true)
         return try .json(view)
     }
 

@@ -25,7 +25,6 @@ struct DataController: Sendable {
         let body: DataCheck = try await context.decode()
         let current = try await driver.read { node in
             Result { () throws(Refusal) -> DataVersion? in
-                if let refusal = node.refusalOfData { throw refusal }
                 try node.dataSets.checkPut(of: name, by: author, at: NodeDriver.wallTime)
                 return node.dataSets.current(name)
             }

@@ -15,10 +15,10 @@ struct DataRoom {
 
     init(_ stores: [NodeID: StoreUse], own id: NodeID, names: [(id: NodeID, name: String)]) {
         let all = names.compactMap { member in
-            stores[member.id]?.dataRoomBytes.map { (member.id, Store(member.name, $0)) }
+            stores[member.id].map { (member.id, Store(member.name, $0.dataRoomBytes)) }
         }
         let free = stores.values.map { $0.freeBytes - min($0.freeBytes, DiskSpace.sizeBytesMin) }
-        freeBytesMax = (free + stores.values.compactMap(\.dataRoomBytes)).max() ?? 0
+        freeBytesMax = (free + stores.values.map(\.dataRoomBytes)).max() ?? 0
         own = all.first { $0.0 == id }?.1 ?? ("this node", 0)
         others = all.filter { $0.0 != id }.map(\.1).sorted { $0.roomBytes > $1.roomBytes }
     }

@@ -36,12 +36,6 @@ struct FileController: Sendable {
                 "digests: a request may have at most \(BlobList.countMax); split the list")
         }
         let digests = try list.digests.map { try BlobDigest($0, in: "digests") }
-        // Every upload starts with this request, so check here that the cluster supports it.
-        let refusal = try await driver.read {
-            $0.refusal(
-                of: list.home == true ? .release6 : list.software == true ? .release3 : .files)
-        }
-        if let refusal { throw refusal }
         // Report other users' blobs as missing, so that a user cannot learn what they stored.
         let usable = digests.filter { access.mayUse(blob: $0, context.caller) }
         let present = Set(usable).subtracting(await driver.blobs.store.missing(usable))
@@ -179,10 +173,6 @@ struct FileController: Sendable {
             let scope =
                 body.lookups == true
                 ? .lookups : SnapshotScope(path: path, isFollowed: body.follow == true)
-            if scope.isFollowed, let refusal = try await driver.read({ $0.refusal(of: .release6) })
-            {
-                throw refusal
-            }
             let snapshot = NodeRequest.snapshot(id, path: scope.text)
             guard case .snapshot(let taken) = try await driver.ask(snapshot, audit: context.audit)
             else { throw Refusal(.unavailable, "the snapshot request got no response; try again") }

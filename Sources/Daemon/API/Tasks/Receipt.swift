@@ -25,11 +25,6 @@ struct Receipt: Sendable {
         if copies < wanted {
             notices.append("only \(copies) of \(wanted) disks hold the task so far")
         }
-        if !node.isOpen(.release4), let account = node.spec(of: task)?.rootAccount {
-            notices.append(
-                "on a node of release 0.3.0 or earlier, the task runs as UID \(account.user) "
-                    + "without capabilities, and not as the container's own user")
-        }
         if let spec = node.spec(of: task), spec.notify?.subtracting(.attached).isEmpty == false,
             node.destination(of: Recipient(name: spec.submitter ?? "")) == nil
         {

@@ -17,8 +17,7 @@ enum SuspicionRules {
     enum Origin {
         /// The accusation arrived alone, not as part of a quorum.
         ///
-        /// It was exchanged between accuser and witness, repeats the news of a member's death, or
-        /// comes from an older release.
+        /// It was exchanged between accuser and witness, or repeats the news of a member's death.
         case single
         /// The accusation arrived with enough others about the member to confirm the suspicion.
         case quorum

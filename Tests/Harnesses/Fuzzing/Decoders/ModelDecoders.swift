@@ -31,7 +31,6 @@ enum ModelDecoders {
         ByteDecoder(Eviction.self),
         ByteDecoder(FencingToken.self),
         ByteDecoder(FileTree.self),
-        ByteDecoder(ImageChunk.self),
         ByteDecoder(ImageDigest.self),
         ByteDecoder(ImageName.self),
         ByteDecoder(LocalMinute.self),

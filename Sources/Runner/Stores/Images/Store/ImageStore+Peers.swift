@@ -5,40 +5,7 @@ package import Model
 
 /// Transferring images between nodes.
 extension ImageStore {
-    /// The most bytes that one read gives.
-    package static let readSizeBytesMax = 1 << 20
-
     // MARK: Sending
-
-    /// Reads a part of a blob.
-    ///
-    /// - Parameters:
-    ///   - blob: The blob's digest.
-    ///   - offset: The first byte.
-    ///   - count: How many bytes; capped at `readSizeBytesMax`.
-    /// - Returns: The bytes; fewer than asked for, or none, at the blob's end.
-    /// - Throws: `.notFound` when it is not here.
-    package func read(
-        _ blob: ImageDigest, offset: UInt64, count: Int
-    ) async throws(ImageError) -> [UInt8] {
-        try await perform(on: light) { [self] () throws(ImageError) in
-            try blobs.open(imageBlob: blob).read(
-                from: offset, count: max(0, min(count, ImageStore.readSizeBytesMax)))
-        }
-    }
-
-    /// A piece of a blob, for sending to a peer.
-    ///
-    /// - Throws: `.notFound` when the blob is not here, or ends before `offset`.
-    package func chunk(
-        of blob: ImageDigest, from offset: UInt64
-    ) async throws(ImageError) -> ImageChunk {
-        let bytes = try await read(blob, offset: offset, count: ImageChunk.sizeBytesMax)
-        guard let total = blobs.images.sizeBytes(of: blob), offset <= total,
-            UInt64(bytes.count) <= total - offset
-        else { throw ImageError(.notFound, "blob \(blob) is not on this node") }
-        return ImageChunk(offset: offset, bytes: bytes, totalBytes: total)
-    }
 
     /// Verifies a stored blob, after a peer reported a digest mismatch.
     ///
