@@ -107,6 +107,8 @@ package enum APIPaths {
     package static let cron = "/v1/cron"
     /// An exec or attach session: `POST` to `/input` and `/resize` below it.
     package static func execSession(_ id: String) -> String { "/v1/calls/\(id)" }
+    /// The header in which a client's requests and a node's responses state their version.
+    package static let versionHeader = "magpie-version"
     /// The media type of log frames, one JSON object a line.
     package static let frames = "application/x-ndjson"
     /// The media type of a brief task list, with one `TaskBrief` a line.

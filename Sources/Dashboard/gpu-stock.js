@@ -1,7 +1,7 @@
 // Which GPUs are free, and who holds the others. All views count this way.
 //
 // The task table says how many GPUs of a node are held, and by whom. Only the node's own readings name its cards, and
-// they are missing if it only counts its GPUs, is out of reach, or runs an older release.
+// they are missing if it only counts its GPUs, or is out of reach.
 
 import { isMember, isUp, nodeState } from "./states.js";
 import { bytes, shortID } from "./text.js";

@@ -6,7 +6,7 @@ import Testing
     @Test(
         arguments: [
             ("import ArgumentParser", ["Commands", "Setup"]), ("APIPaths.", ["APIClient"]),
-            ("Command.parse(", []), ("SubmitRequest(", ["APIClient", "Submission"]),
+            ("Command.parse(", []), ("SubmitRequest(", ["Submission"]),
         ] as [(String, Set<String>)])
     func `restricted code appears only in the listed targets`(text: String, targets: Set<String>) {
         let files = SourceTree.files(below: "Sources/Client")

@@ -28,10 +28,10 @@ import Testing
         }
     }
 
-    @Test func `only the client's compatibility folder matches message texts`() {
+    @Test func `the client matches no message text`() {
         let paths = SourceTree.files(below: "Sources/Client")
             .filter { $0.lines.contains { $0.contains("isSaid(") || $0.contains("Cause(text:") } }
-        #expect(paths.map(\.path) == ["Sources/Client/APIClient/Compatibility/OlderNodes.swift"])
+        #expect(paths.map(\.path) == [])
     }
 
     @Test func `a node words the change of an option only through OptionChange`() {

@@ -130,44 +130,6 @@ import Testing
         }
     }
 
-    @Test func `an older node is asked once, and never for the array as one task`() async throws {
-        for refusal in [
-            "unknown field spec.array; see", "there is no field spec.array; /openapi.json",
-        ] {
-            let body = try FakeNode.text(ErrorBody(code: "invalid", message: refusal))
-            try await FakeNode.run { _, _ in
-                .whole(400, body)
-            } _: { node, connection in
-                let command = try RunCommand.parse(["--array", "1-9", "true"])
-                let spec = try command.request().checkedSpec()
-                var submission = FileSubmission(
-                    SubmitRequest(spec: spec), try UploadPlan(FileOptions(), for: spec),
-                    FileOptions(),
-                    to: BlobAPI(connection))
-                var message = ""
-                do { _ = try await submission.submit() } catch let failure as ClientFailure {
-                    message = failure.message
-                }
-                #expect(
-                    message.hasSuffix("upgrade the daemon on every node")
-                        && node.requests.count == 1)
-            }
-        }
-    }
-
-    @Test func `a cancel by label goes task by task on an older node`() async throws {
-        var task = TaskView(id: Self.id, state: "queued", command: [], submitted: "t")
-        task.labels = ["a=b"]
-        let list = try FakeNode.text([task])
-        try await FakeNode.run { _, number in
-            number == 0 ? try FakeNode.refusal(405, "method_not_allowed") : .whole(200, list)
-        } _: { node, connection in
-            try await CancelCommand.parse(["-N", connection.name, "-l", "a=b"]).run()
-            let cancels = node.requests.map(\.path).dropFirst().filter { $0.hasSuffix("/cancel") }
-            #expect(cancels == ["\(APIPaths.task(Self.id))/cancel"])
-        }
-    }
-
     @Test func `streamed lists have the bytes of whole ones`() throws {
         var tasks = (0..<3).map {
             TaskView(id: "\($0)", state: "queued", command: ["é\t\u{9B}/ "], submitted: "t")

@@ -210,6 +210,7 @@ import Testing
         var task = TaskView(id: "x", state: RunState(row.state), command: ["a"], submitted: "t")
         task.exitCode = row.exit
         task.reason = row.reason
+        task.causes = TaskCause.all(in: task.reason, exitCode: task.exitCode)
         #expect(TaskEnd.code(of: task) == row.code)
         // If output is missing, exit code 0 becomes 125, so that the run doesn't look successful.
         let code = row.code == 0 ? 125 : row.code
@@ -235,6 +236,7 @@ import Testing
     ) {
         var task = TaskView(id: "x", state: RunState(state), command: ["a"], submitted: "t")
         task.reason = reason
+        task.causes = TaskCause.all(in: reason, exitCode: task.exitCode)
         #expect(TaskEnd.words(on: task) == words)
     }
 }

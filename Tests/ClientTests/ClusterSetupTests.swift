@@ -136,6 +136,103 @@ private func refusal(_ body: () throws -> Any) -> String {
         #expect(refusal { try steps(host) }.contains("newer than") == isRefused)
     }
 
+    /// A member that runs `version`, and sees "a" and "b" running it.
+    private func running(
+        _ id: String, _ version: String, _ change: (inout HostReport) -> Void = { _ in }
+    )
+        -> HostState
+    {
+        member(id) { report in
+            (report.isRunning, report.isCurrent) = (true, version == "0.4.0")
+            report.build = BuildStamp(line: version)
+            for index in report.members.indices { report.members[index].version = version }
+            change(&report)
+        }
+    }
+
+    private func stopped(_ id: String) -> HostState {
+        member(id) { ($0.members, $0.build) = ([], BuildStamp(line: "0.2.0")) }
+    }
+
+    @Test func `all nodes stop first only if one is more than a release behind`() throws {
+        #expect(try steps(running("a", "0.3.0"), running("b", "0.3.0")) == [.restart, .restart])
+        #expect(
+            try steps(running("a", "0.2.0"), running("b", "0.2.0"), empty) == [.leap, .leap, .join])
+        #expect(try steps(running("a", "0.3.0"), running("b", "0.1.0")) == [.leap, .leap])
+        let hung = running("b", "0.2.0") { ($0.members, $0.build) = ([], nil) }
+        #expect(try steps(running("a", "0.3.0"), hung) == [.leap, .leap])
+    }
+
+    @Test func `an interrupted stop of all nodes goes on, and spares the upgraded ones`() throws {
+        #expect(try steps(stopped("a"), running("b", "0.2.0")) == [.start, .leap])
+        #expect(try steps(stopped("a"), stopped("b")) == [.start, .start])
+        #expect(try steps(running("a", "0.4.0"), stopped("b")) == [.keep, .start])
+        #expect(try steps(running("a", "0.4.0"), running("b", "0.2.0")) == [.keep, .leap])
+        #expect(try steps(running("a", "0.4.0"), saved: [running("b", "0.2.0")]) == [.keep])
+    }
+
+    @Test func `no node stops while an old one would go on`() throws {
+        let (old, other) = (running("a", "0.2.0"), running("b", "0.2.0"))
+        #expect(refusal { try steps(old) }.contains("cannot upgrade b;"))
+        #expect(refusal { try steps(old, .unknown("no route")) }.hasSuffix("h: no route"))
+        #expect(refusal { try steps(old, saved: [other]) }.contains("cannot upgrade s;"))
+        #expect(refusal { try steps(empty, saved: [old, other]) }.contains("must stop first"))
+        let full = running("b", "0.2.0") { $0.obstacle = "full" }
+        #expect(refusal { try steps(old, full) }.contains("cannot upgrade h (full);"))
+        let recent = running("a", "0.3.0") { $0.members[1].version = "0.2.0" }
+        #expect(refusal { try steps(recent) }.contains("cannot upgrade b;"))
+        let bereft = running("a", "0.2.0") { $0.members[1].state = .dead }
+        #expect(try steps(bereft, .unknown("down")) == [.leap, .skip("down")])
+    }
+
+    private func host(
+        _ id: String, of login: String, users: [String]? = nil, isNew: Bool = false,
+        _ change: (inout HostReport) -> Void = { _ in }
+    ) throws -> RootlessOwners.Host {
+        var report = try #require(isNew ? HostReport() : member(id).report)
+        report.users = users
+        change(&report)
+        return .init(name: "\(login)@\(id)", login: login, isRoot: users != nil, report: report)
+    }
+
+    @Test func `a person is not admitted unasked beside someone's rootless node`() throws {
+        let door = try host("a", of: "ops", users: ["ops"])
+        let mixed = RootlessOwners(hosts: [door, try host("b", of: "ann")])
+        for person in ["bob", "ann"] {
+            #expect(mixed.exposure(admitting: person)?.text.hasPrefix("ann (rootless") == true)
+        }
+        #expect(mixed.exposure(admitting: "ops") == nil)
+        let own = RootlessOwners(hosts: [door, try host("b", of: "ops")])
+        #expect(own.exposure(admitting: "bob") == nil)
+        let partial = RootlessOwners(hosts: [door]).exposure(admitting: "bob")
+        #expect(partial?.text.hasPrefix("whoever runs the node b") == true)
+        let former = try host("a", of: "ops", users: []) { $0.members[1].state = .evicted }
+        #expect(
+            RootlessOwners(hosts: [former, try host("b", of: "ann")]).exposure(admitting: "bob")
+                == nil)
+    }
+
+    @Test func `up is refused only where it mixes users and rootless nodes anew`() throws {
+        func exposure(_ hosts: RootlessOwners.Host...) -> String? {
+            RootlessOwners(hosts: hosts).exposureByUp?.text
+        }
+        let (alone, shared) = (
+            try host("a", of: "ops", users: ["ops"]),
+            try host("a", of: "ops", users: ["ops", "bob"])
+        )
+        let (joiner, present) = (try host("b", of: "ann", isNew: true), try host("b", of: "ann"))
+        #expect(exposure(alone, joiner) == nil && exposure(shared, present) == nil)
+        #expect(exposure(shared, joiner)?.hasSuffix("such as bob") == true)
+        #expect(
+            exposure(shared, present, try host("c", of: "ops", users: ["bob"], isNew: true)) == nil)
+        #expect(
+            exposure(alone, present, try host("c", of: "ops", users: ["bob"], isNew: true)) != nil)
+        let regrouped = try host("a", of: "ops", users: []) {
+            $0.changes = ["user-group": ["staff"]]
+        }
+        #expect(exposure(regrouped, present)?.hasSuffix("such as the group staff") == true)
+    }
+
     @Test func `a node leaves only if others go on`() {
         let reports = [member("a"), member("b")].compactMap(\.report)
         #expect(ClusterPlan.leaves(reports[0], among: [reports[0]]))

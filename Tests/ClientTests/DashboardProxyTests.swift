@@ -1,3 +1,4 @@
+import ControlAPI
 import Foundation
 import Glibc
 import NIOCore
@@ -91,7 +92,8 @@ import Testing
             #expect(answer.hasPrefix("HTTP/1.1 \(row.status) "))
             #expect(node.requests.map(\.path) == [row.path].compactMap { $0 })
             let names = node.requests.flatMap { $0.headers.map { $0.name.lowercased() } }
-            #expect(Set(names).isSubset(of: ["host", "accept", "content-length"]))
+            let allowed = ["host", "accept", "content-length", APIPaths.versionHeader]
+            #expect(Set(names).isSubset(of: allowed))
         }
     }
 

@@ -24,8 +24,8 @@ import Testing
             if request.path.hasSuffix("/check") {
                 return .whole(200, #"{"copies":1,"current":"1","notices":[]}"#)
             }
-            let isAccess = request.path == APIPaths.access
-            return .whole(200, isAccess ? #"{"role":"admin","name":"root"}"# : set)
+            let access = try FakeNode.text(AccessView(role: .admin, name: "root"))
+            return .whole(200, request.path == APIPaths.access ? access : set)
         } _: { _, connection in
             var upload = try DataUpload("train", from: folder.path, followsLinks: false, connection)
             upload.force = force

@@ -36,10 +36,26 @@ import Testing
         [task(1, age: 200_000, time: nil), task(2, age: 11_200, time: 11_100, name: "cafe")]
         + (3...24).map { task($0, age: 10_000 - $0 * 100, name: $0 < 6 ? "build" : nil) }
 
+    /// Selects tasks as a node does.
+    private static func list(for path: String) throws -> FakeNode.Answer {
+        let query = URLComponents(string: path)?.queryItems ?? []
+        func values(_ name: String) -> [String] {
+            query.filter { $0.name == name }.compactMap(\.value)
+        }
+        var window = TaskWindowFilter<TaskView>(try TaskWindow(now: now) { values($0).first })
+        let (states, names) = (values("state"), values("name"))
+        for task in tasks where states.isEmpty || states.contains(task.state.name) {
+            guard names.isEmpty || task.name.map(names.contains) == true else { continue }
+            window.add(task, ended: task.endTime)
+        }
+        let (items, omittedCount) = window.finish()
+        return .list(items, omittedCount: omittedCount)
+    }
+
     private func withNode(_ body: (Connection) async throws -> Void) async throws {
         try await FakeNode.run { request, _ in
             guard request.path.hasPrefix(APIPaths.tasks + "/") else {
-                return .whole(200, try FakeNode.text(HistoryTests.tasks))
+                return try HistoryTests.list(for: request.path)
             }
             let part = request.path.dropFirst(APIPaths.tasks.count + 1)
             guard let task = HistoryTests.tasks.first(where: { $0.id.hasSuffix(part) }) else {
@@ -51,7 +67,7 @@ import Testing
         }
     }
 
-    @Test func `options select the same tasks from a node that sends them all`() async throws {
+    @Test func `options select tasks, and the table counts the hidden ones`() async throws {
         let since = ["--since", "\(HistoryTests.now + .seconds(-7_699))"]
         let rows: [(words: [String], columns: Int?, numbers: [Int], last: String?)] = [
             (

@@ -98,21 +98,4 @@ import Testing
         #expect(entry == ["auth": "mine"] && warnings.count == 1)
         #expect(warnings.allSatisfy { $0.contains("auth.json") && !$0.contains("secret") })
     }
-
-    @Test func `a node of the previous version pulls only when told, and keeps its tags`()
-        async throws
-    {
-        let image = ImageView(name: "n", digest: "d", size: 1, node: "i", named: "t", present: true)
-        let hex = String(repeating: "a", count: 64)
-        try await FakeNode.run(answering: { request, _ in
-            request.path == "/v1/images/pull"
-                ? .whole(201, try FakeNode.text(image)) : try FakeNode.refusal(404, "not_found")
-        }) { node, connection in
-            try await connection.prepare(image: "app", .missing)
-            #expect(node.requests.count == 1)
-            _ = try await connection.pull(
-                PullRequest(reference: "app@sha256:\(hex)", credentials: "a:b"))
-            #expect(node.requests.last?.body.contains(#""name":"app:_sha256-\#(hex)""#) == true)
-        }
-    }
 }

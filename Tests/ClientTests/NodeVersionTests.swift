@@ -6,7 +6,7 @@ import Testing
 @testable import APIClient
 @testable import Client
 
-/// How the client shows releases and problems, also when an older daemon answers.
+/// How the client shows releases and problems.
 @Suite struct NodeVersionTests {
     private func node(_ version: String, problems: [String]? = nil) -> NodeView {
         var node = NodeView(
@@ -22,19 +22,10 @@ import Testing
     }
 
     @Test func `versions and problems get a column only when there is something to see`() {
-        let fine = node("0.3.0", problems: [])
+        let fine = node("0.9.0", problems: [])
         #expect(lastColumns([fine, fine]) == [[], []])
         #expect(
-            lastColumns([fine, node("0.3.0", problems: ["disk_failing"]), node("0.1.0")])
-                == [["0.3.0", "-"], ["0.3.0", "disk_failing"], ["0.1.0", "unknown"]])
-    }
-
-    @Test func `an older daemon's replies are marked as incomplete`() {
-        #expect(lastColumns([node("0.1.0"), node("0.3.0")]) == [["0.1.0/0.2.0"], ["0.3.0"]])
-        var health = HealthView(
-            healthy: true, canStartWork: true, summary: "", tolerance: "", node: "a")
-        #expect(HealthCommand.markingOlderDaemon(health).findings.map(\.code) == ["state_unknown"])
-        health.unconfirmed = 0
-        #expect(HealthCommand.markingOlderDaemon(health).findings.isEmpty)
+            lastColumns([fine, node("0.9.0", problems: ["disk_failing"]), node("0.8.0")])
+                == [["0.9.0", "-"], ["0.9.0", "disk_failing"], ["0.8.0", "unknown"]])
     }
 }

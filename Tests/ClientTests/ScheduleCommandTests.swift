@@ -44,15 +44,6 @@ import Testing
         #expect(try again.spec.spec() == spec)
     }
 
-    @Test func `an older node is named as the cause`() async throws {
-        let body = ErrorBody(code: "not_found", message: "unknown path /v1/cron; see /openapi.json")
-        try await FakeNode.run(answering: { _, _ in .whole(404, try FakeNode.text(body)) }) {
-            let api = $1
-            let failure = await #expect(throws: ClientFailure.self) { try await api.schedules() }
-            #expect(failure?.message.contains("cannot run schedules; upgrade") == true)
-        }
-    }
-
     @Test func `the local zone is the one that date uses, if it has an IANA name`() throws {
         let (files, top) = (FileManager.default, "\(NSTemporaryDirectory())magpie-\(UUID())")
         defer { try? files.removeItem(atPath: top) }

@@ -249,7 +249,7 @@ import Testing
         #expect(shown { $0.exitCode = 192 } == "81234 CANCELLED 0:0")
         #expect(shown { $0.outOfMemory = true } == "81234 OUT_OF_MEMORY 0:125")
         let limit = OutcomeReason.Cause.timedOut("60 s").message
-        #expect(shown { $0.reason = limit } == "81234 TIMEOUT 0:0")
+        #expect(shown { ($0.reason, $0.causes) = (limit, [.timedOut]) } == "81234 TIMEOUT 0:0")
         let rest = Job(
             task: TaskBrief(task), part: .members(MemberIndices(2...9)), state: .pending, run: nil)
         #expect(rest.id == "81234_[2-9%2]")

@@ -20,30 +20,6 @@ import Testing
     .sharesCore, .enabled(if: !FakeHome.python.isEmpty, "needs /usr/bin/python3"),
     .timeLimit(.minutes(30)))
 struct SoftwareUploadTests {
-    @Test(arguments: [400, 404, 409], [false, true])
-    func `an older cluster refuses named folders before the upload, and runs without the others`(
-        status: Int, isNamed: Bool
-    ) async throws {
-        let home = try FakeHome()
-        let run = try RunCommand.parse(
-            ["--here"] + (isNamed ? ["--with-env"] : []) + [".venv/bin/python"])
-        try await FakeNode.run { _, _ in
-            try FakeNode.refusal(status, "conflict")
-        } _: { node, connection in
-            do {
-                let plan = try await RunPlan(
-                    try run.request().checkedSpec(), run.request().files,
-                    in: "\(home.path)/project", variables: [:],
-                    cluster: ClusterFacts(BlobAPI(connection)))
-                #expect(plan.uploads.software == nil && plan.notices.count == 1 && !isNamed)
-            } catch let failure as ClientFailure {
-                #expect(isNamed && failure.code == 125)
-                #expect(failure.message.contains(status == 409 ? "this node says" : "upgrade"))
-            }
-            #expect(node.requests.map { $0.body.contains(#""software":true"#) } == [true])
-        }
-    }
-
     @Test
     func `an unchanged folder costs two requests, and is sent again when the node has lost it`()
         async throws

@@ -13,24 +13,14 @@ import Testing
 
 /// Selecting and showing tasks by submitter, and `client usage`.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct SubmitterTests {
-    @Test(
-        arguments: [
-            (["--mine"], "ann", "ann"), (["--submitter", "b&c"], "ann", "b%26c"),
-            (["--mine"], nil, nil), (["--submitter", "bob"], nil, nil),
-        ] as [([String], String?, String?)])
-    func `the node filters by submitter, and an older one is not asked to`(
-        words: [String], caller: String?, sent: String?
-    ) async throws {
+    @Test(arguments: [(["--mine"], "ann"), (["--submitter", "b&c"], "b%26c")])
+    func `the node filters by submitter`(words: [String], sent: String) async throws {
         try await FakeNode.run { request, _ in
-            guard request.path == APIPaths.access else { return .whole(200, "[]") }
-            return .whole(200, try FakeNode.text(AccessView(role: .admin, name: caller)))
+            guard request.path == APIPaths.access else { return .list([], omittedCount: 0) }
+            return .whole(200, try FakeNode.text(AccessView(role: .admin, name: "ann")))
         } _: { node, connection in
-            let selector = try TaskSelector.parse(words)
-            let count = try? await selector.forEachTask(in: [], connection) { _ in }
-            #expect((count == nil) == (sent == nil))
-            #expect(
-                node.requests.dropFirst().first?.path
-                    == sent.map { "\(APIPaths.tasks)?submitter=\($0)" })
+            _ = try await TaskSelector.parse(words).forEachTask(in: [], connection) { _ in }
+            #expect(node.requests.last?.path == "\(APIPaths.tasks)?submitter=\(sent)")
         }
     }
 

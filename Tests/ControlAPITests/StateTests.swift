@@ -25,13 +25,12 @@ import Testing
         ("x: command not found", .programMissing),
         ("the task's input was closed when the daemon on its node restarted", .inputClosed),
     ])
-    func `a reason is read only if the node sends no causes`(reason: String, cause: TaskCause)
-        throws
-    {
+    func `a node finds a cause in a stored reason, and a client only in the causes`(
+        reason: String, cause: TaskCause
+    ) throws {
+        #expect(TaskCause.all(in: reason, exitCode: 127) == [cause])
         var task = TaskView(id: "a", state: .failed, command: [], submitted: "")
         (task.reason, task.exitCode) = (reason, 127)
-        #expect(try TaskCause.names.keys.filter(decoded(task).has) == [cause])
-        task.causes = []
         #expect(try !decoded(task).has(cause))
         (task.reason, task.causes) = ("other words", [.unknown("new"), cause])
         #expect(try decoded(task).has(cause))

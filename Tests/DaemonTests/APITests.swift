@@ -30,6 +30,13 @@ import Testing
         "1-0123456789abcdef0123456789abcdef-01900000-0000-7000-8000-000000000000.1.2"
 
     static let refused = [
+        Refused(
+            method: .POST, path: "/v1/tasks", body: #"{"spec":{"command":["a"]}}"#,
+            headers: [(APIPaths.versionHeader, "99.0.0")], status: 400, code: "invalid",
+            words: "more than one release apart"),
+        Refused(
+            method: .GET, path: "/v1/tasks", headers: [(APIPaths.versionHeader, "0.6.0")],
+            status: 400, code: "invalid", words: "more than one release apart"),
         Refused(method: .GET, path: "/x", status: 404, code: "not_found", words: "openapi"),
         Refused(method: .GET, path: "/v1/nope", status: 404, code: "not_found", words: "/v1/nope"),
         Refused(
@@ -155,6 +162,7 @@ import Testing
                     answer.error?.message.contains(row.words) == true,
                     "\(row.testDescription.prefix(80)): \(answer.text.prefix(300))")
                 #expect(answer.headers.first(name: "content-type") == "application/json")
+                #expect(answer.headers[APIPaths.versionHeader] == [SoftwareVersion.text])
             }
             let wrong = try await api.ask(.DELETE, "/v1/tasks")
             #expect(wrong.headers.first(name: "allow") == "GET, POST")

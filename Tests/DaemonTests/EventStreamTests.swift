@@ -21,9 +21,6 @@ import Testing
         if let id { request.headers.add(name: "Last-Event-ID", value: id) }
         var (lines, events) = (EventLines(), [String]())
         for try await piece in try await api.http.execute(request, timeout: .minutes(5)).body {
-            // Gap events must have no space after `data:`, or clients of release 0.1.0 would print
-            // a line for them.
-            #expect(!String(buffer: piece).contains("gap\ndata: "))
             for event in try lines.take(piece.readableBytesView) where event.name != "node" {
                 let data = try JSONDecoder().decode(JSONValue.self, from: event.data)
                 let word = data[event.name == "gap" ? "reason" : "state"].string

@@ -164,7 +164,8 @@ import TreeFixtures
         outputs.kept = kept
         var snapshot = SnapshotRequest(path: "p", attempt: 1, follow: true, inputs: true)
         snapshot.lookups = true
-        var blobs = BlobList(digests: [], software: true, home: true)
+        var blobs = BlobList(digests: [])
+        (blobs.software, blobs.home) = (true, true)
         blobs.architectures = []
         let values: [String: any Encodable] = [
             "KeptFiles": kept, "Tree": tree,

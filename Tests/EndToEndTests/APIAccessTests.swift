@@ -31,9 +31,12 @@ struct APIAccessTests {
 
         /// Creates an API token, and writes it to a file that only the file's owner can read.
         func token(
-            _ role: String, ttl: String = "1h"
+            _ role: String, ttl: String = "1h", _ options: [String] = []
         ) async throws -> (file: String, text: String, name: String, fingerprint: String) {
-            let made = try await daemon("api-token", "--role", role, "--ttl", ttl)
+            let made = try await Program.run(
+                "daemon",
+                ["api-token", "--role", role, "--ttl", ttl, "--data-dir", node.dataDirectory.path]
+                    + options)
             guard made.code == 0 else { throw NeverHappened(description: made.errors) }
             let words = made.errors.split(whereSeparator: \.isWhitespace).map(String.init)
             let file = folder.appendingPathComponent("token-\(UUID())").path
@@ -47,9 +50,10 @@ struct APIAccessTests {
         }
 
         @discardableResult
-        func login(_ role: String, ttl: String = "1h") async throws -> (name: String, text: String)
-        {
-            let token = try await token(role, ttl: ttl)
+        func login(_ role: String, ttl: String = "1h", _ options: [String] = []) async throws -> (
+            name: String, text: String
+        ) {
+            let token = try await token(role, ttl: ttl, options)
             let reply = try await client(
                 "login", api, "--fingerprint", token.fingerprint, "--token-file", token.file)
             guard reply.code == 0 else { throw NeverHappened(description: reply.errors) }
@@ -103,10 +107,12 @@ struct APIAccessTests {
                 try await stage.client("-N", stage.api, "nodes", "-o", "name").output == "node1\n")
             let run = try await stage.client("-N", stage.api, "run", "echo", "hello")
             #expect(run.code == 125)
-            #expect(run.errors.contains("requires the role submit"), "\(run.errors)")
+            #expect(run.errors.contains("api-token --role user --name"), "\(run.errors)")
             try await stage.login("submit")
             let ran = try await stage.client("-N", stage.api, "run", "echo", "hello")
             #expect(ran.output == "hello\n", "\(ran.errors)")
+            try await checkTokenOfGuide(stage)
+            try await stage.login("submit")
             let forget = try await stage.client("-N", stage.api, "nodes", "forget", "node1")
             #expect(forget.code == 1)
             #expect(forget.errors.contains("requires the role admin"), "\(forget.errors)")
@@ -118,6 +124,21 @@ struct APIAccessTests {
             #expect(after.code == 1)
             #expect(try await stage.client("logout", stage.api).errors.contains("not logged in"))
         }
+    }
+
+    /// Logs in with the token that the guide gives a person, who must not reach another's task.
+    private func checkTokenOfGuide(_ stage: Stage) async throws {
+        let guide = URL(filePath: #filePath).appending(path: "../../../Docs/Guides/RemoteAccess.md")
+        let text = try String(contentsOf: guide.standardized, encoding: .utf8)
+        let line = try #require(text.firstMatch(of: /daemon api-token --role (\w+)([^#\n]*)/))
+        let started = try await stage.client("-N", stage.api, "run", "-d", "sleep", "600")
+        let other = started.output.trimmingCharacters(in: .newlines)
+        try await stage.login(String(line.1), line.2.split(separator: " ").map(String.init))
+        #expect(try await stage.client("-N", stage.api, "run", "ls").code == 0)
+        let entry = try await stage.client("-N", stage.api, "exec", other, "true")
+        #expect(entry.errors.contains("limited to its own"), "\(entry.errors)")
+        let log = try await stage.client("-N", stage.api, "logs", other)
+        #expect(log.errors.contains("limited to its own"), "\(log.errors)")
     }
 
     @Test func `a token that has expired or was revoked is refused with its reason`()

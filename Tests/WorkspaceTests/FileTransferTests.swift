@@ -35,13 +35,13 @@ import TreeFixtures
     }
 
     private static let uploads: [Upload] = [
-        Upload(route: "/v1/blobs/missing", status: 404, hasFiles: false),
+        Upload(route: "/v1/blobs/missing", status: 409, hasFiles: false),
         Upload(route: "/v1/blobs", status: 507, hasFiles: false),
         Upload(route: "/v1/tasks", status: 409, hasFiles: false),
         Upload(route: "/v1/trees", status: 409, hasFiles: true),
         Upload(route: "/v1/blobs", status: 503, code: "unavailable", hasFiles: true),
         Upload(route: "/v1/blobs", status: 429, code: "overloaded", hasFiles: true),
-        Upload(isExplicit: true, route: "/v1/blobs/missing", status: 404, hasFiles: nil),
+        Upload(isExplicit: true, route: "/v1/blobs/missing", status: 409, hasFiles: nil),
         Upload(isExplicit: true, route: "/v1/blobs", status: 507, hasFiles: nil),
     ]
 
@@ -72,13 +72,13 @@ import TreeFixtures
                 _ = try await submission.submit()
             } catch let failure as ClientFailure {
                 #expect(failure.code == 125)
-                #expect(failure.message.contains("upgrade") == (row.status == 404))
+                #expect(failure.message.contains("this node says"))
             }
             let last = node.requests.last { $0.path == APIPaths.tasks }
             #expect(last?.body.contains(#""program":"job.sh""#) == row.hasFiles)
             var ended = Self.task()
             #expect(submission.explanation(for: ended) == nil)
-            (ended.exitCode, ended.reason) = (127, "command not found")
+            (ended.exitCode, ended.causes) = (127, [.programMissing])
             #expect((submission.explanation(for: ended) != nil) == (row.hasFiles == false))
         }
     }

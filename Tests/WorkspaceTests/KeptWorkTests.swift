@@ -155,23 +155,4 @@ import TreeFixtures
         ]
         #expect(try await findings(task).map { $0.text.contains("was not compared") } == [true])
     }
-
-    // MARK: Choosing
-
-    @Test func `an older node is asked for no choice that it cannot make`() async throws {
-        var task = task("failed", try checkpoint(["ckpt/a": "2"]))
-        task.checkpoint?.name = nil
-        task.setAside = nil
-        try await serve { api in
-            let failures = [
-                #expect(throws: ClientFailure.self) {
-                    try task.checkpoint(named: "new", api.connection)
-                },
-                #expect(throws: ClientFailure.self) {
-                    try task.outputs(ofAttempt: 1, api.connection)
-                },
-            ]
-            #expect(failures.allSatisfy { $0?.message.contains("upgrade the daemon") == true })
-        }
-    }
 }

@@ -16,29 +16,6 @@ import TreeFixtures
     private static let id = "019b0000-0000-7000-8000-000000000001"
     private static let task = TaskView(id: id, state: "running", command: ["sh"], submitted: "t")
 
-    /// An older node ignores the live sync field; a newer node refuses it while the cluster has
-    /// older nodes.
-    @Test(arguments: [201, 400, 409, 403])
-    func `a cluster that refuses live sync runs the task without it`(status: Int) async throws {
-        try await FakeNode.run { request, _ in
-            guard status != 201, request.body.contains("desk") else {
-                return .whole(201, try FakeNode.text(SubmitReply(task: Self.task, copies: 1)))
-            }
-            return try FakeNode.refusal(status, "refused")
-        } _: { node, connection in
-            let (spec, files) = (SpecView(command: ["sh"]), FileOptions())
-            var submission = FileSubmission(
-                SubmitRequest(id: Self.id, spec: spec), try UploadPlan(files, for: spec), files,
-                to: BlobAPI(connection))
-            let reply = try? await submission.submitWithLiveSync()
-            #expect((reply == nil) == (status == 403))
-            #expect(node.requests.count == ([400, 409].contains(status) ? 2 : 1))
-            if reply != nil {
-                #expect((submission.liveSync(of: Self.task) != nil) == (status == 201))
-            }
-        }
-    }
-
     /// Runs `body` with a `LiveSync` and one checkpoint for each of `texts`, whose file `nb`
     /// contains that text.
     private func withLiveSync(

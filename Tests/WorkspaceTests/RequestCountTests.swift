@@ -18,13 +18,11 @@ struct RequestCountTests {
     private let task = TaskView(
         id: TaskID.new(), state: "complete", command: ["job"], submitted: "t")
 
-    /// Answers a request as a node's blob routes would; an older node lacks the batch routes.
+    /// Answers a request as a node's blob routes would.
     private func answer(
-        _ request: FakeNode.Request, isOlder: Bool = false, cutAt sizeBytes: Int = .max
+        _ request: FakeNode.Request, cutAt sizeBytes: Int = .max
     ) throws -> FakeNode.Answer {
         switch request.path {
-        case APIPaths.blobs where isOlder, APIPaths.readBlobs where isOlder:
-            return try FakeNode.refusal(404, "not_found")
         case APIPaths.missingBlobs:
             let asked = try JSONDecoder().decode(BlobList.self, from: Data(request.bytes)).digests
             return .whole(
@@ -54,20 +52,17 @@ struct RequestCountTests {
         return .whole(200, "{}")
     }
 
-    @Test(arguments: [false, true])
-    func `two thousand small files take three requests each way, and reach an older node`(
-        isOlder: Bool
-    ) async throws {
+    @Test func `two thousand small files take three requests each way`() async throws {
         let (source, copy) = (
             try ScratchFolder((0..<2_000).map { "\($0 / 100)/\($0)" }), try ScratchFolder()
         )
         try await FakeNode.run { request, _ in
-            try answer(request, isOlder: isOlder)
+            try answer(request)
         } _: { node, connection in
             let tree = try await TreeUpload(
                 api: BlobAPI(connection), sources: [PackSource(path: source.path)], cache: nil
             ).store().tree
-            #expect(isOlder || node.requests.count == 3)
+            #expect(node.requests.count == 3)
             var ended = task
             ended.outputs = OutputsView(files: TreeView(tree))
             let files = FileReturn(
@@ -77,7 +72,7 @@ struct RequestCountTests {
                 await LocalUser.$current.withValue(LocalUser(variables: [:])) {
                     await files.run(for: ended)
                 } == nil)
-            #expect(isOlder || node.requests.count { !$0.path.hasSuffix("/fetched") } == 6)
+            #expect(node.requests.count { !$0.path.hasSuffix("/fetched") } == 6)
         }
         #expect(copy.files == source.files)
     }

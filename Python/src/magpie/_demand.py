@@ -54,7 +54,7 @@ def needs_best_effort(nodes: Iterable[Node], options: Mapping[str, Option]) -> b
         node.get("limits")
         for node in nodes
         if node["state"] not in ("left", "evicted") and slots(node, options)
-        # A node without the key runs no tasks, or is too old to tell.
+        # A node without the key runs no tasks, or is out of reach.
         if "limits" in node or node["eligible"]
     }
     return abilities == {False}

@@ -59,7 +59,7 @@ class WorkerTask:
         self._show(notices)
         if self._workspace.is_project and not self._workspace.has_started:
             self._warn_of_home_paths()
-        # A worker's outputs need not be kept after its end. An older node refuses `discard`.
+        # A worker's outputs need not be kept after its end. If this fails, they only stay longer.
         with contextlib.suppress(ClientError):
             self._cluster.run("discard", self.id, stderr=subprocess.DEVNULL)
         shutil.rmtree(inputs)
@@ -110,7 +110,7 @@ class WorkerTask:
     def tell_lookups(self) -> None:
         """Names what the worker has looked for in its home, if that stayed here."""
         if self._workspace.is_project:
-            # An older client lacks the option.
+            # The task may be gone, or its node out of reach.
             with contextlib.suppress(ClientError):
                 options = self._workspace.process_options()
                 self._cluster.run("status", "--lookups", self.id, **options)

@@ -35,6 +35,7 @@ struct ClusterDownCommand: ParsableCommand {
         let spec = try target.spec()
         let hosts = try target.access(spec).open(spec.hosts, installs: false)
         hosts.inspectInstalled(locks: true, checksFitness: false)
+        try hosts.checkReleases()
         let silentCount = hosts.count { $0.failure != nil }
         let going = hosts.compactMap(\.report)
         let leavers = hosts.filter {

@@ -20,6 +20,8 @@ struct ClusterPlan {
         case start
         /// Restart a running node to change its build, service or options.
         case restart
+        /// Stop a running node together with the others, and then start it with the new build.
+        case leap
         case bootstrap
         case join
         case skip(String)
@@ -39,6 +41,7 @@ struct ClusterPlan {
         let members = (hosts + others).filter { $0.state.report?.cluster != nil }
         try Self.check(members, build)
         var steps = hosts.map { Self.step(for: $0.state) }
+        for index in try Self.leapers(among: hosts, others, to: build) { steps[index] = .leap }
         if members.isEmpty, let first = steps.firstIndex(of: .join) {
             try Self.checkBootstrap(hosts, others, isSeparate: isSeparate)
             steps[first] = .bootstrap
@@ -92,8 +95,9 @@ struct ClusterPlan {
         case .keep: return "no change"
         case .bootstrap: parts = ["start a new cluster"]
         case .join: parts = ["join"]
-        case .start, .restart:
-            parts = [report?.isManaged == false ? "adopt" : step == .start ? "start" : "restart"]
+        case .start, .restart, .leap:
+            parts = [report?.isManaged == false ? "adopt" : step == .restart ? "restart" : "start"]
+            if step == .leap { parts.insert("stop", at: 0) }
             if report?.build != own ?? build {
                 parts.append("upgrade" + (report?.build.map { " from \($0)" } ?? ""))
             }
@@ -114,6 +118,55 @@ struct ClusterPlan {
             guard report.node != nil else { return .start }
             return report.isCurrent && report.changes.isEmpty ? .keep : .restart
         }
+    }
+
+    /// The indices of the hosts whose nodes must all stop before one starts with `build`.
+    ///
+    /// That is so while a node runs that is more than one release behind, since the two cannot talk.
+    ///
+    /// - Throws: If a node would go on that must stop too.
+    private static func leapers(among hosts: [Host], _ others: [Host], to build: BuildStamp) throws
+        -> [Int]
+    {
+        // Data without a build's mark is of a release before 0.4.0.
+        func lag(_ report: HostReport) -> Int { report.build?.releases(before: build) ?? .max }
+        func lag(of node: NodeView) -> Int {
+            BuildStamp(version: node.version).releases(before: build)
+        }
+        let reports = (hosts + others).compactMap(\.state.report).filter { $0.cluster != nil }
+        let behind = reports.filter { $0.isRunning && lag($0) > 0 }
+        let unseen = behind.flatMap(\.members).filter { node in
+            [.alive, .suspect].contains(node.state) && !reports.contains { $0.nodeID == node.id }
+        }
+        guard (behind.map(lag) + unseen.map(lag(of:))).contains(where: { $0 > 1 }) else {
+            return []
+        }
+        let leapers = hosts.indices.filter { index in
+            guard let report = hosts[index].state.report, report.obstacle == nil else {
+                return false
+            }
+            return behind.contains { $0.nodeID == report.nodeID }
+        }
+        // Once a node runs the new release, the older ones have lost the cluster and may follow singly.
+        guard !reports.contains(where: { $0.isRunning && lag($0) <= 0 }) else { return leapers }
+        let stopped = leapers.map { hosts[$0].state.report?.nodeID }
+        let spared = (hosts + others).filter { host in
+            behind.contains {
+                $0.nodeID == host.state.report?.nodeID && !stopped.contains($0.nodeID)
+            }
+        }
+        let names = spared.map { host in
+            host.state.report?.obstacle.map { "\(host.name) (\($0))" } ?? host.name
+        }
+        let rest = names + Set(unseen.map(\.name)).sorted()
+        guard !rest.isEmpty else { return leapers }
+        var causes = ""
+        for case (let name, .unknown(let cause)) in hosts { causes += "; \(name): \(cause)" }
+        throw ClientFailure(
+            "the cluster is more than one release behind \(build), so all its nodes must stop first, "
+                + "and this run cannot upgrade \(rest.joined(separator: ", ")); name all hosts in "
+                + "one 'client cluster up', and repair those that fail or stop their daemons\(causes)"
+        )
     }
 
     private static func check(_ members: [Host], _ build: BuildStamp) throws {

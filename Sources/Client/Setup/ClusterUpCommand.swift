@@ -13,7 +13,8 @@ struct ClusterUpCommand: AsyncParsableCommand {
         discussion: """
             Copies this build to the hosts, and starts and joins their daemons: as root where you \
             are root or have sudo, and rootless elsewhere. Running nodes restart one at a time, and \
-            their tasks go on. A host or an option that you leave out stays as it is.
+            their tasks go on. If they are more than one release behind, all of them stop first, \
+            after a question. A host or an option that you leave out stays as it is.
 
             Examples:
               client cluster up gpu1 gpu2 lab@gpu3 --set allow-host-network
@@ -43,6 +44,11 @@ struct ClusterUpCommand: AsyncParsableCommand {
         completion: .directory)
     var build: [String] = []
 
+    @OptionGroup var trust: TrustArguments
+
+    @Flag(name: .shortAndLong, help: "Stop all nodes without asking, if the upgrade needs that.")
+    var yes = false
+
     func run() async throws {
         var spec = try await spec()
         let build = try BuildChoice(build)
@@ -70,7 +76,9 @@ struct ClusterUpCommand: AsyncParsableCommand {
             others: fellows.map { ("\($0.host)", $0.state) },
             build: build.stamp, isSeparate: new)
         show(plan, hosts)
+        try trust.check(RootlessOwners(hosts + fellows).exposureByUp)
         guard !dryRun else { throw ClientExit(plan.skipsHosts ? 1 : 0) }
+        if plan.steps.contains(.leap), !yes { try Self.confirmStop() }
         try await Rollout(hosts: hosts, others: fellows, plan: plan, spec: spec).run()
 
         let table = ClusterTable(hosts, isWhole: fellows.isEmpty)
@@ -157,11 +165,34 @@ struct ClusterUpCommand: AsyncParsableCommand {
             ]
         }
         Output.lines(table.lines)
+        let leapers = zip(hosts, plan.steps).filter { $1 == .leap }.map(\.0)
+        if !leapers.isEmpty { Output.error(Self.notice(ofLeap: leapers)) }
         let busy = zip(hosts, plan.steps).filter { $1 == .restart && $0.report?.node?.running != 0 }
         guard !busy.isEmpty else { return }
         Output.error(
             "tasks on \(busy.map(\.0).names) go on, but a restart ends their 'client exec', piped "
                 + "input, and MPICH or srun steps between nodes")
+    }
+
+    private static func notice(ofLeap hosts: HostGroup) -> String {
+        let count = hosts.reduce(0) { $0 + ($1.report?.node?.running ?? 0) }
+        let cause =
+            "nodes that are more than one release behind cannot upgrade one by one, so those on "
+            + "\(hosts.names) stop first; their data, queue and schedules are kept"
+        guard count > 0 else { return cause }
+        return "\(cause)\nrunning tasks (\(count)) are treated as in an outage: they go on once "
+            + "their node is back, but one that cannot pause may start over, or is lost with "
+            + "--restart never; to let them finish, run 'nodes drain' with their release's client"
+    }
+
+    private static func confirmStop() throws {
+        guard isatty(STDIN_FILENO) != 0, isatty(STDERR_FILENO) != 0 else {
+            throw ClientFailure("no node was changed; to stop and upgrade them, add --yes")
+        }
+        Output.error("Stop and upgrade these nodes? [y/N]")
+        guard ["y", "yes"].contains(readLine()?.lowercased()) else {
+            throw ClientFailure("no node was changed")
+        }
     }
 
     /// Warns about hosts that lack the Python version needed by this machine's virtual

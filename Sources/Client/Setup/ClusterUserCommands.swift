@@ -14,19 +14,27 @@ struct UserArguments: ParsableArguments {
         throw ValidationError("expected one user name of letters, digits, '.', '_' and '-'")
     }
 
-    /// Logs in to the hosts, and has their agents report.
-    func open() throws -> HostGroup {
+    /// Logs in to the hosts, and has their agents report; `withFellows` adds the cluster's other
+    /// saved hosts.
+    func open(withFellows: Bool = false) throws -> (hosts: HostGroup, fellows: HostGroup) {
         let spec = try target.spec()
-        let hosts = try target.access(spec).open(spec.hosts, installs: false)
+        let access = try target.access(spec)
+        let hosts = try access.open(spec.hosts, installs: false)
         hosts.inspectInstalled(locks: true, checksFitness: false)
+        try hosts.checkReleases()
         for session in hosts where session.failure == nil && session.report?.cluster == nil {
             session.failure = "it has no node; add it with 'client cluster up'"
         }
-        return hosts
+        guard withFellows else { return (hosts, []) }
+        let unnamed = try SavedCluster().hosts().filter { !spec.hosts.contains($0) }
+        let others = try access.open(unnamed, installs: false, beside: hosts)
+        others.inspectInstalled(locks: false, checksFitness: false)
+        let clusters = hosts.compactMap { $0.report?.cluster }
+        return (hosts, others.filter { $0.report?.cluster.map(clusters.contains) == true })
     }
 
     /// Fails if words after the name may be more people: they are no saved hosts, and have no node.
-    func checkForPeople(among hosts: HostGroup, command: String) throws {
+    func checkForPeople(among hosts: HostGroup, command: String, flags: [String] = []) throws {
         let saved = try SavedCluster().hosts().map(\.host)
         let people = target.hosts.filter { word in
             guard Self.isName(word), name.contains("@") || !word.contains("@"),
@@ -39,7 +47,7 @@ struct UserArguments: ParsableArguments {
         guard !people.isEmpty else { return }
         let rest =
             target.hosts.filter { !people.contains($0) } + (target.file.map { ["-f", $0] } ?? [])
-            + (target.rootless ? ["--rootless"] : [])
+            + (target.rootless ? ["--rootless"] : []) + flags
         let lines = ([name] + people).map { Shell.line(["client", "cluster", command, $0] + rest) }
         throw ClientFailure(
             "\(command) takes one person and then hosts, so it took "
@@ -63,7 +71,7 @@ struct UserArguments: ParsableArguments {
         OptionChange("user-group", to: ownGroup, on: hosts.map { "\($0.host)" }).command
     }
 
-    private static let ownGroup = "magpie"
+    static let ownGroup = "magpie"
 
     private static func isName(_ word: String) -> Bool {
         !word.isEmpty && word.first != "-" && word.utf8.count <= TaskSpec.submitterSizeBytesMax
@@ -78,12 +86,20 @@ struct ClusterAddUserCommand: ParsableCommand {
         discussion: """
             Adds an existing account to the group of each node that runs as root, which needs sudo. \
             Name one person at a time. Hosts that 'up' adds later admit the same people.
+
+            The owner of a rootless node can act as an admin. So this is refused while someone \
+            without sudo on the other hosts has one, unless you add --trust-rootless.
             """)
 
     @OptionGroup var user: UserArguments
+    @OptionGroup var trust: TrustArguments
 
     func run() throws {
-        let (name, hosts) = (user.name, try user.open())
+        let name = user.name
+        let (hosts, fellows) = try user.open(withFellows: true)
+        if hosts.contains(where: { $0.failure == nil && $0.report?.users != nil }) {
+            try trust.check(RootlessOwners(hosts + fellows).exposure(admitting: name))
+        }
         hosts.each { try $0.ask(.admit(name)) }
         let doors = hosts.filter { $0.failure == nil && $0.report?.users != nil }
         let admitted = doors.filter { $0.reply.userID != nil }
@@ -99,7 +115,9 @@ struct ClusterAddUserCommand: ParsableCommand {
             )
         }
         user.offerOwnGroup(on: hosts)
-        try user.checkForPeople(among: hosts, command: "add-user")
+        try user.checkForPeople(
+            among: hosts, command: "add-user",
+            flags: trust.trustRootless ? ["--trust-rootless"] : [])
         guard let first = admitted.first else {
             guard !hosts.haveFailed else {
                 throw ClientFailure("no host has admitted \(name); repair that, and run this again")
@@ -144,16 +162,13 @@ struct ClusterRemoveUserCommand: ParsableCommand {
 
     func run() throws {
         let name = user.name
-        let hosts = try user.open()
+        let hosts = try user.open().hosts
         guard name != "root", !hosts.contains(where: { $0.facts?.user == name }) else {
             throw ClientFailure("you log in as \(name) or act as them; have another admin do this")
         }
         let members = hosts.filter { $0.failure == nil && $0.report?.node != nil }
         // Close the doors first, so that no new task follows the canceled ones.
-        hosts.each {
-            try $0.ask(.dismiss(name))
-            try Self.checkAgent($0.report)
-        }
+        hosts.each { try $0.ask(.dismiss(name)) }
         let member = members.first { $0.report?.hasQuorum == true } ?? members.first
         let stopped = Result {
             guard let member else { throw ClientFailure("no node runs; start one") }
@@ -182,16 +197,6 @@ struct ClusterRemoveUserCommand: ParsableCommand {
                     + "this command, or evict nodes that are gone for good")
         }
         Output.line("\(name) has no access, tasks or schedules now")
-    }
-
-    /// Fails for an agent that compares names, unless the group's name is too plain to mislead it.
-    private static func checkAgent(_ report: HostReport?) throws {
-        guard report?.agentLevel == nil, let group = report?.options?["user-group"]?.last,
-            group.contains(where: { $0.isWhitespace || $0.isUppercase || "@\\".contains($0) })
-        else { return }
-        throw ClientFailure(
-            "its build cannot tell who is in the group '\(group)'; upgrade it with 'client cluster up'"
-        )
     }
 
     private func report(_ hosts: HostGroup) {

@@ -37,12 +37,9 @@ struct DownNotice {
 
     private static func informant(among hosts: HostGroup) throws -> HostSession {
         let answering = hosts.filter { $0.report?.node != nil }
-        let able = answering.filter { $0.report?.agentLevel != nil }
-        guard let host = able.first(where: { $0.report?.hasQuorum == true }) ?? able.first else {
-            throw ClientFailure(
-                answering.isEmpty
-                    ? "no daemon answers" : "the build is too old, so see 'client list'")
-        }
+        guard
+            let host = answering.first(where: { $0.report?.hasQuorum == true }) ?? answering.first
+        else { throw ClientFailure("no daemon answers") }
         return host
     }
 

@@ -51,6 +51,18 @@ extension HostGroup {
         inspect(locks: locks)
     }
 
+    /// Fails if a host's installed build is too far behind this client to act for it.
+    func checkReleases() throws {
+        for session in self {
+            guard let build = session.report?.build, build.releases(before: .ownVersion) > 1 else {
+                continue
+            }
+            throw ClientFailure(
+                "\(session.host) has the build \(build), more than one release before this client's "
+                    + "\(BuildStamp.ownVersion); upgrade it with 'client cluster up' first")
+        }
+    }
+
     var haveFailed: Bool { contains { $0.failure != nil } }
 
     var names: String { map { "\($0.host)" }.joined(separator: ", ") }

@@ -88,11 +88,8 @@ enum HostScript {
         [ -e "$build/BUILD" ]
         """#
 
-    /// A script that sets `build` to the build that root installed on the host, and fails if that
-    /// build is too old for `observe`.
-    static let chooseObserver = #"""
-        build=/opt/magpie/hosts/local/build; echo '{"dial":{"_0":[]}}' | "$build/daemon" host agent
-        """#
+    /// A script that selects the build that root installed on the host, and fails if there is none.
+    static let chooseObserver = #"build=/opt/magpie/hosts/local/build; [ -x "$build/daemon" ]"#
 
     /// A script that succeeds if the host shows signs of a node that was set up by hand.
     static let hasNode = #"""
@@ -142,7 +139,7 @@ enum HostScript {
             rmdir "$base/builds" "$base"
         """#
 
-    /// The script that starts `daemon host agent`; daemons before 0.6.0 ignore `checksFitness`.
+    /// The script that starts `daemon host agent`.
     static func agent(_ facts: HostFacts, checksFitness: Bool) -> String {
         let words = ([facts.user, facts.address] + (checksFitness ? [] : ["no-doctor"]))
             .map { "'\($0.replacing("'", with: #"'\''"#))'" }

@@ -78,8 +78,7 @@ final class HostSession: @unchecked Sendable {
         try settle(isRoot: false)
     }
 
-    /// Inspects, without sudo, a node that runs as root; returns `false` if the node's build is too
-    /// old for that.
+    /// Inspects, without sudo, a node that runs as root; returns `false` if it was set up by hand.
     func observe() throws -> Bool {
         guard try shell.run(HostScript.chooseObserver).succeeded else { return false }
         isRoot = true

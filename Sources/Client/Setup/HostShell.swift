@@ -128,7 +128,7 @@ extension HostRequest {
         case .inspect, .observe: "the checks of the host and its daemon"
         case .start: "the node to start and become healthy"
         case .stop(leaves: true, _): "the node to hand over its files and votes, and to stop"
-        case .stop: "the node to stop"
+        case .stop, .halt: "the node to stop"
         case .delete: "its data to be deleted"
         case .dial: "connections to the other hosts"
         case .check, .invite, .revokeInvitation, .evictPredecessors, .stopWork, .listWork:

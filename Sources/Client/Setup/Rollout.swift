@@ -1,8 +1,8 @@
 import Console
 import ControlAPI
 
-/// Executes a `ClusterPlan`: starts stopped nodes, restarts changed nodes one at a time, and then
-/// adds new nodes.
+/// Executes a `ClusterPlan`: stops nodes that are too far behind, starts stopped nodes, restarts
+/// changed nodes one at a time, and then adds new nodes.
 struct Rollout {
     let hosts: HostGroup
     /// The hosts whose nodes are in the cluster and are not changed; they can admit new nodes.
@@ -18,7 +18,7 @@ struct Rollout {
         for case (let session, .skip(let cause)) in zip(hosts, plan.steps) {
             session.failure = cause
         }
-        if !due(.start, .restart, .bootstrap, .join).isEmpty { try await change() }
+        if !due(.leap, .start, .restart, .bootstrap, .join).isEmpty { try await change() }
         let network = NetworkCheck(
             hosts: hosts + others.filter { $0.report?.build?.isAsOld(as: plan.build) == true })
         let closed = network.closedPorts()
@@ -51,14 +51,22 @@ struct Rollout {
 
     /// Starts, restarts or bootstraps nodes; returns the host whose failure ends the rollout.
     private func changeMembers() async throws -> HostSession? {
-        let changing = due(.start).filter {
+        // If a node does not stop, start the others all the same: they refuse it.
+        due(.leap).each {
+            $0.say("stopping")
+            try $0.ask(.halt)
+        }
+        let starting = due(.leap, .start)
+        let changing = starting.filter {
             $0.report?.changes.isEmpty == false || $0.report?.build != $0.build
         }
         // Start in parallel, since the nodes may need each other for a quorum.
-        let hasQuorum = (hosts + others).contains { $0.report?.hasQuorum == true }
-        start(due(.start), "starting", .resume(needsQuorum: hasQuorum))
+        let hasQuorum = (hosts + others).contains {
+            $0.report?.hasQuorum == true && $0.report?.build?.works(with: plan.build) != false
+        }
+        start(starting, "starting", .resume(needsQuorum: hasQuorum))
         if let failed = changing.first(where: { $0.failure != nil }) { return failed }
-        if !due(.start).isEmpty { try await renewReports(until: ClusterPlan.haveMet) }
+        if !starting.isEmpty { try await renewReports(until: ClusterPlan.haveMet) }
         for session in due(.restart) where session.failure == nil {
             start([session], "restarting", .resume(needsQuorum: session.report?.hasQuorum == true))
             if session.failure != nil { return session }

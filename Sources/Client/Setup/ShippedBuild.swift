@@ -19,8 +19,7 @@ final class ShippedBuild: Sendable {
     init(_ chosen: String?) throws {
         let own = URL(filePath: "/proc/self/exe").resolvingSymlinksInPath()
             .deletingLastPathComponent()
-        // Archives before 0.8.0 have the programs in `lib`.
-        let folders = chosen.map { [$0, "\($0)/libexec/magpie", "\($0)/lib/magpie"] }
+        let folders = chosen.map { [$0, "\($0)/libexec/magpie"] }
         let found = (folders ?? [own.path]).compactMap { folder in
             (try? String(contentsOfFile: "\(folder)/BUILD", encoding: .utf8))
                 .flatMap(BuildStamp.init(line:)).map { (folder, $0) }

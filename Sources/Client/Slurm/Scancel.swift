@@ -51,7 +51,7 @@ struct Scancel: SlurmProgram {
         filter.states = states.intersection([.pending, .running])
         if ids.isEmpty, filter.users.isEmpty {
             let access = try await connection.access()
-            if access.role != .admin, let name = access.name { filter.users = [name] }
+            if access.role != .admin { filter.users = [access.name] }
         }
         let list = JobList(connection)
         var tasks = try await list.tasks(filter).filter { !$0.isTerminal }

@@ -71,7 +71,7 @@ package struct MemberEndView: Codable, Hashable, Sendable {
     package var exitCode: Int32?
     /// Details on why the array member ended, if any.
     package var reason: String
-    /// `reason` in machine-readable form; absent if `reason` is empty, and before 0.5.0.
+    /// `reason` in machine-readable form; absent if `reason` is empty.
     package var causes: [TaskCause]?
 
     enum CodingKeys: String, CodingKey {

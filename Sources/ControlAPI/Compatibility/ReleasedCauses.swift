@@ -1,7 +1,7 @@
 import Model
 
 extension TaskCause {
-    /// Parses causes from a reason text, as in task records and replies of nodes before 0.5.0.
+    /// Parses causes from a reason text, as task records store it.
     ///
     /// Returns `nil` if there is no text.
     package static func all(in reason: String, exitCode: Int32?, waitsFor: String? = nil) -> [Self]?
@@ -30,9 +30,6 @@ extension TaskView {
         AttemptFact.limitsUnenforced.separated(from: reason, exitCode: exitCode)
     }
 
-    /// Whether `cause` applies to the task; also works with replies from older nodes.
-    package func has(_ cause: TaskCause) -> Bool {
-        (causes ?? TaskCause.all(in: reason, exitCode: exitCode, waitsFor: waitsFor) ?? [])
-            .contains(cause)
-    }
+    /// Whether `cause` applies to the task.
+    package func has(_ cause: TaskCause) -> Bool { causes?.contains(cause) == true }
 }

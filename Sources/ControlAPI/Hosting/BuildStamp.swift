@@ -1,8 +1,13 @@
+import Model
+
 /// Identifies a portable build by its `BUILD` file: `VERSION COMMIT_TIME CONTENT_HASH`.
 package struct BuildStamp: Codable, Hashable, Sendable, CustomStringConvertible {
     private let version: String
     private let time: UInt64
     private let hash: String
+
+    /// The version of this program.
+    package static let ownVersion = BuildStamp(version: SoftwareVersion.text)
 
     /// How many hash characters a build's name shows.
     private static let hashSizeShown = 12
@@ -35,6 +40,24 @@ package struct BuildStamp: Codable, Hashable, Sendable, CustomStringConvertible 
 
     /// Whether both builds are of one version and commit, as those for two architectures must be.
     package func isAsOld(as other: BuildStamp) -> Bool { order == other.order }
+
+    /// How many releases this build comes before `other`; negative if it comes after it.
+    ///
+    /// The first release of a major version follows whichever release ended the one before.
+    package func releases(before other: BuildStamp) -> Int {
+        guard release <= other.release else { return -other.releases(before: self) }
+        let (own, later) = (release, other.release)
+        guard own.major != later.major else { return later.minor - own.minor }
+        return later.major - own.major + later.minor
+    }
+
+    /// Whether programs of both builds work together: they differ by one release at most.
+    package func works(with other: BuildStamp) -> Bool { abs(releases(before: other)) <= 1 }
+
+    private var release: (major: Int, minor: Int) {
+        let numbers = version.split(separator: ".").map { Int(UInt16($0) ?? .max) } + [0, 0]
+        return (numbers[0], numbers[1])
+    }
 
     private var order: [UInt64] { version.split(separator: ".").map { UInt64($0) ?? 0 } + [time] }
 }

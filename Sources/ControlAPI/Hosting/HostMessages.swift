@@ -24,6 +24,8 @@ package enum HostRequest: Codable, Sendable {
     ///
     /// Without `losesTasks`, the request fails if a task cannot be rerun.
     case stop(leaves: Bool, losesTasks: Bool)
+    /// Stops only the daemon, so that all nodes can upgrade at once; its tasks and service stay.
+    case halt
     /// Deletes a stopped node's data, options and service.
     case delete
     /// Describes a node that runs as root, as far as is possible without sudo.
@@ -38,7 +40,7 @@ package enum HostRequest: Codable, Sendable {
     case dismiss(String)
     /// Removes a person's schedules and cancels their tasks, on all nodes; names what they leave.
     case stopWork(of: String)
-    /// Lists whose work a stop would affect, with a note for each submitter; needs an `agentLevel`.
+    /// Lists whose work a stop would affect, with a note for each submitter.
     case listWork(HostExtent)
 }
 
@@ -64,7 +66,7 @@ package enum HostEntry: Codable, Equatable, Sendable {
 package struct HostReply: Codable, Sendable {
     /// Why the request has failed, and what to do.
     package var failure: String?
-    /// The node's state, in reply to an `inspect` or `start` request.
+    /// The node's state, in reply to an `inspect`, `start` or `halt` request.
     package var report: HostReport?
     /// How a new node joins the cluster (seed address and token), in reply to an `invite` request.
     package var entry: HostEntry?
@@ -127,10 +129,8 @@ package struct HostReport: Codable, Sendable {
     package var users: [String]?
     /// The values that repeatable options have unless they are set.
     package var defaultLists: HostOptions?
-    /// What the agent can do: from 1 on, it knows `listWork` and compares GIDs.
-    ///
-    /// Absent before 0.8.0. An agent exits at a request that it does not know.
-    package var agentLevel: Int?
+    /// The sign by which the client of 0.8.0 knows that it may send `listWork`.
+    private var agentLevel: Int? = 1
 
     /// The port that is probed to check that the firewall lets ranks connect.
     package static let rankPort: UInt16 = 29_999

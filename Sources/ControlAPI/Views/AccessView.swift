@@ -25,15 +25,15 @@ package struct APITokenView: Codable, Hashable, Sendable {
     package var token: String
     /// The submitter name: the token's name, or else its ID.
     package var name: String
-    /// Distinguishes tokens with the same name; `nil` from an older node.
-    package var id: String?
+    /// Distinguishes tokens with the same name.
+    package var id: String
     /// The node's TLS API address, if any.
     package var address: String?
     /// The fingerprint of the node's TLS certificate.
     package var fingerprint: String?
 
     package init(
-        token: String, name: String, id: String? = nil, address: String?, fingerprint: String?
+        token: String, name: String, id: String, address: String?, fingerprint: String?
     ) {
         self.id = id
         self.token = token
@@ -47,8 +47,8 @@ package struct APITokenView: Codable, Hashable, Sendable {
 package struct APITokenStatusView: Codable, Hashable, Sendable {
     /// The submitter name: the token's name, or else its ID.
     package var name: String
-    /// Distinguishes tokens with the same name; `nil` from an older node.
-    package var id: String?
+    /// Distinguishes tokens with the same name.
+    package var id: String
     /// The token's role.
     package var role: APIRole
     /// The expiry, as RFC 3339.
@@ -56,7 +56,7 @@ package struct APITokenStatusView: Codable, Hashable, Sendable {
     /// Whether the token was revoked.
     package var revoked: Bool
 
-    package init(name: String, id: String? = nil, role: APIRole, expires: String, revoked: Bool) {
+    package init(name: String, id: String, role: APIRole, expires: String, revoked: Bool) {
         self.id = id
         self.name = name
         self.role = role
@@ -69,17 +69,17 @@ package struct APITokenStatusView: Codable, Hashable, Sendable {
 package struct AccessView: Codable, Hashable, Sendable {
     /// The caller's role.
     package var role: APIRole
-    /// The caller's submitter name; `nil` from an older node.
-    package var name: String?
+    /// The caller's submitter name.
+    package var name: String
     /// The name of the caller's token, if one was used.
     package var token: String?
     /// The token's expiry, as RFC 3339.
     package var expires: String?
-    /// The folders that the answering node shares with others; `nil` from an older node.
-    package var sharedDirs: [String]?
-    /// Whether the node allows host networking; `nil` from an older node.
-    package var hostNetwork: Bool?
-    /// Whether every node supports `--with-client`; `nil` from an older node.
+    /// The folders that the answering node shares with others.
+    package var sharedDirs: [String] = []
+    /// Whether the node allows host networking.
+    package var hostNetwork = false
+    /// Whether every node supports `--with-client`; the client of 0.8.0 reads it.
     package var withClient: Bool?
     /// Whether `--node-admin` names the caller; absent if not.
     package var nodeAdmin: Bool?
@@ -92,7 +92,7 @@ package struct AccessView: Codable, Hashable, Sendable {
         case nodeAdmin = "node_admin"
     }
 
-    package init(role: APIRole, name: String? = nil, token: String? = nil, expires: String? = nil) {
+    package init(role: APIRole, name: String, token: String? = nil, expires: String? = nil) {
         self.name = name
         self.role = role
         self.token = token

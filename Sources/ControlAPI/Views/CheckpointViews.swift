@@ -10,8 +10,7 @@ package struct CheckpointView: Codable, Hashable, Sendable {
     package var final: Bool
     /// The checkpoint's age; only in single-task replies.
     package var ageSeconds: Double?
-    /// The checkpoint's name for `client cp` and `client retry`; nodes before 0.4.0 omit this field
-    /// and the following ones.
+    /// The checkpoint's name for `client cp` and `client retry`.
     package var name: String?
     /// All checkpoint folders; `.` stands for the changes in all of `/work`.
     package var folders: [String]?

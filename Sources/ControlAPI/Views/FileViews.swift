@@ -102,9 +102,9 @@ package struct RemarkView: Codable, Hashable, Sendable {
 package struct BlobList: Codable, Hashable, Sendable {
     /// The blobs' digests, each as `sha256:` and 64 hexadecimal digits.
     package var digests: [String]
-    /// In a request: whether the upload is for `SpecView.software`, which older nodes refuse.
+    /// In a request: a probe of the client of 0.8.0, which is ignored.
     package var software: Bool?
-    /// In a request: whether the upload is for `SpecView.atHome`, which older nodes refuse.
+    /// In a request: another such probe.
     package var home: Bool?
     /// In the reply to an empty list: the architectures of the nodes that run tasks.
     package var architectures: [String]?
@@ -112,10 +112,7 @@ package struct BlobList: Codable, Hashable, Sendable {
     /// The most digests in one request.
     package static let countMax = 4_096
 
-    package init(digests: [String], software: Bool? = nil, home: Bool? = nil) {
-        self.digests = digests
-        (self.software, self.home) = (software, home)
-    }
+    package init(digests: [String]) { self.digests = digests }
 }
 
 /// The body of `POST /v1/trees/{id}/copies`.

@@ -63,10 +63,7 @@ package struct TaskBrief: Sendable {
         (priority, exitCode, attempt) = (task.priority, task.exitCode, task.attempt)
         (timeoutSeconds, cpus) = (task.timeoutSeconds, task.spec?.cpus)
         (waitKind, isHeld, outOfMemory) = (task.waiting?.kind, task.held == true, task.outOfMemory)
-        causes =
-            task.causes
-            ?? TaskCause.all(in: task.reason, exitCode: task.exitCode, waitsFor: task.waitsFor)
-            ?? []
+        causes = task.causes ?? []
         (usage, labels, source) = (task.usage, task.labels ?? [], Whole(task))
     }
 

@@ -8,11 +8,11 @@ package struct TaskView: Codable, Hashable, Sendable {
     package var command: [String]
     /// The task's name.
     package var name: String?
-    /// `KEY=VALUE` labels; absent from an older node.
+    /// `KEY=VALUE` labels.
     package var labels: [String]?
     /// The name of the newest attempt's node.
     package var node: String?
-    /// The architecture that the task's nodes must have; absent if any serves, and before 0.8.0.
+    /// The architecture that the task's nodes must have; absent if any serves.
     package var arch: String?
     /// The process's exit code, once there is one.
     package var exitCode: Int32?
@@ -30,7 +30,7 @@ package struct TaskView: Codable, Hashable, Sendable {
     package var ended: String?
     /// Details on the task's state, if any.
     package var reason: String
-    /// `reason` and `waitsFor` in machine-readable form, if any; absent before 0.5.0.
+    /// `reason` and `waitsFor` in machine-readable form, if any.
     package var causes: [TaskCause]?
     /// Resource usage, once the task ends.
     package var usage: UsageView?
@@ -62,7 +62,7 @@ package struct TaskView: Codable, Hashable, Sendable {
     package var spec: SpecView?
     /// The stored outputs, once the task ends.
     package var outputs: OutputsView?
-    /// When the ended task's retention expires; absent while unconfirmed, or from an older node.
+    /// When the ended task's retention expires; absent while unconfirmed.
     package var keptUntil: String?
     /// Whether the results were fetched; absent without results.
     package var results: ResultsView?
@@ -80,11 +80,11 @@ package struct TaskView: Codable, Hashable, Sendable {
     package var headTask: String?
     /// For a retry, the tasks whose unfinished work it takes over whole, oldest first.
     package var replaces: [String]?
-    /// The priority; absent from an older node.
+    /// The priority.
     package var priority: Int32?
-    /// The time limit in force, of the task or of each array member; absent before 0.7.0.
+    /// The time limit in force, of the task or of each array member.
     package var timeoutSeconds: Double?
-    /// An array's `--max-parallel` in force; absent before 0.7.0.
+    /// An array's `--max-parallel` in force.
     package var maxParallel: Int?
     /// Present while the task is held, or goes ahead of its submitter's others.
     package var held, first: Bool?
@@ -100,7 +100,7 @@ package struct TaskView: Codable, Hashable, Sendable {
     package var previousCheckpoint: CheckpointView?
     /// Checkpoints that restarts do not use automatically, newest first; absent from lists.
     ///
-    /// From version 0.4.0 on, every task with checkpoints has this list.
+    /// Every task with checkpoints has this list.
     package var setAside: [CheckpointView]?
     /// A problem with the stored checkpoints; absent from lists.
     package var checkpointRemark: CheckpointWarningView?
@@ -287,6 +287,8 @@ package struct AttemptView: Codable, Hashable, Sendable {
 }
 
 /// A node as the API shows it.
+///
+/// `client cluster up` reads this from nodes of every release, so a new field must be optional.
 package struct NodeView: Codable, Hashable, Sendable {
     /// The node's ID.
     package var id: String
@@ -308,11 +310,11 @@ package struct NodeView: Codable, Hashable, Sendable {
     package var cpus: Double
     /// Bytes of memory offered to tasks.
     package var memory: UInt64
-    /// GPUs and other countable resources, by name; absent from an older node.
+    /// GPUs and other countable resources, by name.
     package var resources: [String: ResourceView]?
     /// The fraction of the node's capacity that tasks reserve, for its most reserved resource.
     package var load: Double
-    /// What the node's tasks reserve; absent from an older node.
+    /// What the node's tasks reserve.
     package var reserved: AmountView?
     /// The measured usage of the node's tasks; only in an overview, and if known.
     package var used: AmountView?
@@ -320,7 +322,7 @@ package struct NodeView: Codable, Hashable, Sendable {
     package var incarnation: UInt64
     /// The software version.
     package var version: String
-    /// The CPU architecture, as `uname -m` prints it; absent from an older node.
+    /// The CPU architecture, as `uname -m` prints it.
     package var arch: String?
     /// The node's labels.
     package var labels: [String]
@@ -388,7 +390,7 @@ package struct ErrorBody: Codable, Hashable, Sendable {
     package struct Content: Codable, Hashable, Sendable {
         /// A stable machine-readable code.
         package var code: String
-        /// A more specific error code, or a copy of `code` if there is none; absent before 0.3.0.
+        /// A more specific error code, or a copy of `code` if there is none.
         package var subcode: String?
         /// What is wrong and what to do, for people.
         package var message: String

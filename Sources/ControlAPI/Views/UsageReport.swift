@@ -8,7 +8,7 @@ package struct UsageReport: Codable, Hashable, Sendable {
     package var oldestTask: String?
     /// The submitters, most core-hours first.
     package var submitters: [SubmitterUsage]
-    /// Since when nodes keep daily totals, which outlast the tasks; absent from an older node.
+    /// Since when nodes keep daily totals, which outlast the tasks.
     package var totalsSince: String?
     /// The members that sent no totals, so that their removed tasks are not counted.
     package var silentNodes: [String]?

@@ -4,10 +4,13 @@ import HTTPTypes
 import Hummingbird
 import Model
 
-/// Rejects requests from other web sites, and turns errors into the API's status codes and error body.
+/// Rejects requests from other web sites and from clients of distant releases, and turns errors into
+/// the API's status codes and error body.
 struct APIMiddleware: RouterMiddleware {
     /// The listener that receives the requests.
     let listener: APIListener
+
+    private static let version = HTTPField.Name(APIPaths.versionHeader)
 
     func handle(
         _ request: Request, context: RoutingContext,
@@ -15,6 +18,7 @@ struct APIMiddleware: RouterMiddleware {
     ) async throws -> Response {
         var response = try await respond(to: request, context: context, next: next)
         BrowserGuard.protect(&response)
+        if let name = Self.version { response.headers[name] = SoftwareVersion.text }
         return response
     }
 
@@ -26,6 +30,7 @@ struct APIMiddleware: RouterMiddleware {
             guard BrowserGuard.admits(request.head, on: listener) else {
                 throw HTTPError(.forbidden)
             }
+            try Self.checkVersion(of: request)
             return try await next(request, context)
         } catch let denied as AccessDenied {
             var response = try answer(denied.status, denied.code, denied.message)
@@ -46,6 +51,16 @@ struct APIMiddleware: RouterMiddleware {
         } catch let error as HTTPError {
             return try answer(error, to: request)
         }
+    }
+
+    /// Refuses a client that states a version too far from this node's, before it changes anything.
+    private static func checkVersion(of request: Request) throws(InvalidInput) {
+        guard let stated = version.flatMap({ request.headers[$0] }).flatMap(BuildStamp.init(line:)),
+            !stated.works(with: .ownVersion)
+        else { return }
+        throw InvalidInput(
+            "this node runs \(SoftwareVersion.text) and the client \(stated), which is more than "
+                + "one release apart; upgrade the older of the two")
     }
 
     private func answer(_ error: HTTPError, to request: Request) throws -> Response {

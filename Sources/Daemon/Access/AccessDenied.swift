@@ -35,7 +35,9 @@ struct AccessDenied: Error {
     static func wrongRole(_ caller: Caller, needs roles: [APIRole], orNodeAdmin: Bool = false)
         -> AccessDenied
     {
-        let role = (roles.first { $0 != .user } ?? .admin).rawValue
+        // Advise the least role that will do: `submit` would open everyone's tasks.
+        let isUserEnough = caller.role == .read && roles.contains(.user)
+        let role = (isUserEnough ? .user : roles.first { $0 != .user } ?? .admin).rawValue
         guard caller.task == nil else {
             return forbidden(
                 "this request requires the role \(role), but a task always has the role user; "
@@ -46,7 +48,7 @@ struct AccessDenied: Error {
         let remedy =
             caller.isRestricted
             ? "ask an administrator\(orNodeAdmin ? " or a node admin" : "")\(sudo)"
-            : "create one with 'daemon api-token --role \(role)'"
+            : "create one with 'daemon api-token --role \(role)\(isUserEnough ? " --name NAME" : "")'"
         return forbidden(
             "this request requires the role \(role), but \(subject) has the role "
                 + "\(caller.role.rawValue); \(remedy)")

@@ -86,7 +86,8 @@ struct AccessRule: Sendable {
         guard let roles, !roles.contains(caller.role), !(admitsNodeAdmins && caller.isNodeAdmin)
         else { return context }
         guard caller.isRestricted, let ownerLookup else {
-            throw AccessDenied.wrongRole(caller, needs: roles, orNodeAdmin: admitsNodeAdmins)
+            let enough = ownerLookup == nil ? roles : roles + [.user]
+            throw AccessDenied.wrongRole(caller, needs: enough, orNodeAdmin: admitsNodeAdmins)
         }
         let owned = try await ownerLookup(controllers, context)
         guard caller.owns(owned.owner) else { throw AccessDenied.notOwner(caller, of: owned) }

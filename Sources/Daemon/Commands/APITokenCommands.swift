@@ -17,7 +17,7 @@ struct APITokenCommand: ParsableCommand {
 
             Each token has one role:
               read    View tasks with their specs and output, nodes and events.
-              user    Run tasks, view the queue, and act on its own tasks only.
+              user    Run tasks, view the queue, and act on its own tasks only. For people.
               submit  View everything; run, signal and cancel any task, and exec in it.
               admin   Do everything.
 
@@ -35,8 +35,8 @@ struct APITokenCommand: ParsableCommand {
                 Its name and the matching 'client login' command go to standard error.
 
                 Examples:
-                  daemon api-token make --role submit --ttl 90d
                   daemon api-token make --role user --name alice
+                  daemon api-token make --role read --name prometheus --ttl 365d
                 """)
 
         @OptionGroup var directory: DataDirectoryOption
@@ -54,7 +54,7 @@ struct APITokenCommand: ParsableCommand {
             let made = try await directory.api.apiToken(role, name: name, lifetime: ttl)
             StandardError.line(
                 "token \(made.name), role \(role.rawValue), valid for \(ttl); revoke it with: "
-                    + "daemon api-token revoke \(made.id ?? made.name)")
+                    + "daemon api-token revoke \(made.id)")
             if let address = made.address, let fingerprint = made.fingerprint {
                 StandardError.line(
                     "log in with: client login \(address) --fingerprint \(fingerprint)")
@@ -83,7 +83,7 @@ struct APITokenCommand: ParsableCommand {
                 + tokens.map {
                     [
                         $0.name, ClockZone.local.text($0.expires), $0.role.rawValue,
-                        $0.revoked ? "revoked" : "good", $0.id ?? $0.name,
+                        $0.revoked ? "revoked" : "good", $0.id,
                     ]
                 }
             let nameWidth = tokens.map { $0.name.count + 2 }.reduce(14, max)

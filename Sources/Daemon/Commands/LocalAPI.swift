@@ -89,7 +89,7 @@ struct LocalAPI {
 
     /// Forces a new quorum.
     func recoverLock() async throws -> RecoveryView {
-        try decode(try await send(.POST, APIPaths.lockRecovery))
+        try decode(await send(.POST, APIPaths.lockRecovery))
     }
 
     // MARK: Requests

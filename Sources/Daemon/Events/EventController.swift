@@ -147,19 +147,15 @@ extension EventBuffer.Event {
         case .task(let task):
             try ByteBuffer(event: TaskView(task).shown(to: caller), as: "task", id: id)
         case .member(let node): try ByteBuffer(event: NodeView(node), as: "node", id: id)
-        // Omit the optional space after the colon, so that 0.1.0 clients skip this line instead of
-        // printing the gap as a task or a node.
-        case .gap(let gap): try ByteBuffer(event: gap, as: EventGap.name, id: id, field: "data:")
+        case .gap(let gap): try ByteBuffer(event: gap, as: EventGap.name, id: id)
         case .keepAlive: ByteBuffer(string: ": \nid: \(id)\n\n")
         }
     }
 }
 
 extension ByteBuffer {
-    fileprivate init(event: some Encodable, as kind: String, id: String, field: String = "data: ")
-        throws
-    {
-        self.init(string: "id: \(id)\nevent: \(kind)\n\(field)")
+    fileprivate init(event: some Encodable, as kind: String, id: String) throws {
+        self.init(string: "id: \(id)\nevent: \(kind)\ndata: ")
         try write(json: event, ending: "\n\n")
     }
 }

@@ -14,6 +14,8 @@ struct HostAgent {
     private var inspection: (choices: NodeChoices, fitness: HostFitness?)?
     /// The name of the join token that this agent created.
     private var invitation: String?
+    /// The program folder of the daemon that this agent has halted.
+    private var haltedFolder: String?
 
     /// How long to wait for another `client cluster` command to finish or roll back its change.
     private static let lockTimeMax: Duration = .seconds(150)
@@ -51,6 +53,9 @@ struct HostAgent {
                 reply.report = try await report()
             case .stop(let leaves, let losesTasks):
                 reply.notes = try await stop(leaves: leaves, losesTasks: losesTasks)
+            case .halt:
+                reply.notes = try halt()
+                reply.report = try await report()
             case .delete: reply.notes = try delete()
             case .observe: reply.report = try await HostObserver(user: login.user).report()
             case .dial(let addresses): reply.blocked = await HostNetwork.blocked(among: addresses)
@@ -88,7 +93,7 @@ struct HostAgent {
         get throws { layout.isRoot ? try choices.wanted["user-group"]?.last : nil }
     }
 
-    /// Tells the client which step is in progress; clients before 0.6.0 ignore the line.
+    /// Tells the client which step is in progress.
     private func announce(_ step: String) {
         if let line = try? HostLine.encode(step) { print(line) }
         try? StandardOutput.flush()
@@ -128,7 +133,7 @@ struct HostAgent {
         report.changes = StoredOptions.changes(from: options, to: choices.wanted)
         report.service = service.starter
         report.users = try groupName.map(UserGroup.members)
-        (report.defaultLists, report.agentLevel) = (DaemonOptionTable.defaultLists, 1)
+        report.defaultLists = DaemonOptionTable.defaultLists
         HostNetwork.describe(in: &report)
         if report.isRunning { report.remedies = remedies(report, options) + report.remedies }
         return report
@@ -166,7 +171,7 @@ struct HostAgent {
 
     private func start(_ entry: HostEntry, _ notes: inout [String]) async throws {
         let (choices, before) = (try choices, try await report())
-        let former = choices.node.process?.folder
+        let former = choices.node.process?.folder ?? haltedFolder
         if !before.isManaged { notes += try keepVariables() }
         notes += try layout.linger()
         if layout.isRoot, choices.wanted["user-group"] == [UserGroup.name] {
@@ -186,6 +191,17 @@ struct HostAgent {
 
     private func keepVariables() throws -> [String] {
         try StoredOptions(path: layout.optionsFile).keep(choices.node.process?.variables ?? [:])
+    }
+
+    private mutating func halt() throws -> [String] {
+        let choices = try choices
+        haltedFolder = choices.node.process?.folder
+        // Save the flags and variables of a daemon that was started by hand, which end with it.
+        let notes = Files.exists(layout.build) ? [] : try keepVariables()
+        try StoredOptions(path: layout.optionsFile).write(choices.former)
+        var change = NodeChange(layout: layout, choices: choices)
+        try change.stopDaemon()
+        return notes
     }
 
     private func stop(leaves: Bool, losesTasks: Bool) async throws -> [String] {

@@ -64,7 +64,7 @@ struct FileTests {
             client cp remote: results/
             cmp output results/output
             exits 125 client run --here true
-            said 'requires the role submit'
+            said 'requires the role user'
             """#)
     }
 

@@ -20,6 +20,8 @@ final class FakeNode: Sendable {
     enum Answer: Sendable {
         /// Replies with this HTTP status and a complete body.
         case whole(Int, String)
+        /// Status 200, and a task list that has left out this many tasks.
+        case list([TaskView], omittedCount: Int)
         /// Status 200, and a binary body.
         case bytes([UInt8])
         /// Sends the start of a body, then stalls.
@@ -41,20 +43,24 @@ final class FakeNode: Sendable {
     /// How many connections have ended.
     let closedCount = Atomic(0)
     private let answer: @Sendable (Request, _ number: Int) throws -> Answer
+    /// The headers of every response.
+    private let headers: HTTPHeaders
 
-    private init(_ answer: @escaping @Sendable (Request, Int) throws -> Answer) {
+    private init(version: String?, _ answer: @escaping @Sendable (Request, Int) throws -> Answer) {
         self.answer = answer
+        headers = version.map { [APIPaths.versionHeader: $0] } ?? [:]
     }
 
     var requests: [Request] { heard.withLock { $0 } }
 
     /// Runs `body` with a fake node, which replies by calling `answer` with each request and its
-    /// index.
+    /// index; its responses state `version`, if any.
     static func run(
+        version: String? = BuildStamp.ownVersion.description,
         answering answer: @escaping @Sendable (Request, _ number: Int) throws -> Answer,
         _ body: (FakeNode, Connection) async throws -> Void
     ) async throws {
-        let node = FakeNode(answer)
+        let node = FakeNode(version: version, answer)
         let server = try await ServerBootstrap(group: MultiThreadedEventLoopGroup.singleton)
             .childChannelInitializer { channel in
                 channel.closeFuture.whenComplete { _ in node.closedCount.add(1, ordering: .relaxed)
@@ -122,7 +128,8 @@ final class FakeNode: Sendable {
                 write(200, Array(text.utf8), context)
                 context.close(promise: nil)
             case .endless(let headers):
-                let head = HTTPResponseHead(version: .http1_1, status: .ok, headers: headers)
+                var head = HTTPResponseHead(version: .http1_1, status: .ok, headers: headers)
+                head.headers.add(contentsOf: node.headers)
                 context.write(wrapOutboundOut(.head(head)), promise: nil)
                 Task { [node, channel = context.channel] in
                     let block = ByteBuffer(repeating: UInt8(ascii: "x"), count: 1 << 16)
@@ -132,22 +139,33 @@ final class FakeNode: Sendable {
                     }
                 }
             case .whole(let status, let text): finish(status, Array(text.utf8), context)
+            case .list(let tasks, let omittedCount):
+                let lines = tasks.compactMap { try? FakeNode.text($0) + "\n" }.joined()
+                finish(
+                    200, Array(lines.utf8), context, [TaskWindow.omittedHeader: "\(omittedCount)"])
             case .bytes(let bytes): finish(200, bytes, context)
             }
         }
 
-        private func finish(_ status: Int, _ bytes: [UInt8], _ context: ChannelHandlerContext) {
-            write(status, bytes, context)
+        private func finish(
+            _ status: Int, _ bytes: [UInt8], _ context: ChannelHandlerContext,
+            _ headers: HTTPHeaders = [:]
+        ) {
+            write(status, bytes, context, headers)
             let channel = context.channel
             context.writeAndFlush(wrapOutboundOut(.end(nil))).whenComplete { _ in
                 channel.close(promise: nil)
             }
         }
 
-        private func write(_ status: Int, _ bytes: [UInt8], _ context: ChannelHandlerContext) {
-            let head = HTTPResponseHead(
+        private func write(
+            _ status: Int, _ bytes: [UInt8], _ context: ChannelHandlerContext,
+            _ headers: HTTPHeaders = [:]
+        ) {
+            var head = HTTPResponseHead(
                 version: .http1_1, status: HTTPResponseStatus(statusCode: status),
                 headers: ["connection": "close"])
+            head.headers.add(contentsOf: Array(node.headers) + headers)
             context.write(wrapOutboundOut(.head(head)), promise: nil)
             context.writeAndFlush(
                 wrapOutboundOut(.body(.byteBuffer(ByteBuffer(bytes: bytes)))), promise: nil)

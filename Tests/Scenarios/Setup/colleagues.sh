@@ -13,6 +13,8 @@ add_account() {
     for host in "${@:3}"; do on "$host" useradd --create-home --uid "$2" "$1"; done
 }
 
+add_user() { cluster add-user "$@" --trust-rootless; }
+
 is_in_state() { prints "$1" jq -r .state <(client status -o json "$2"); }
 
 lists_nothing() { client "$@" -o json | jq --exit-status 'length == 0'; }
@@ -24,22 +26,34 @@ lets_people_in() {
     add_account alice 2001 gpu1
     add_account bob 2002 gpu1
     says 1 'cluster add-user|gpasswd' as bob cluster use bob@gpu1
-    says 1 'no host has admitted bbo' cluster add-user bbo
-    says 0 '^ops@gpu2: has no account bob.* --uid 2002 bob' cluster add-user bob
-    said_times 1 '^lab@gpu3: its node is rootless'
+    says 1 'no host has admitted bbo' add_user bbo
+    says 0 '^ops@gpu2: has no account bob.* --uid 2002 bob' add_user bob
+    said_times 2 '^lab@gpu3: its node is rootless|lab .rootless node on lab@gpu3. can act as an admin'
     # As where accounts are made by hand.
     add_account alice 2002 gpu2
     add_account bob 2001 gpu2
-    says 0 'bob has the UID 2001 on ops@gpu2, and 2002 on ops@gpu1' cluster add-user bob
+    says 0 'bob has the UID 2001 on ops@gpu2, and 2002 on ops@gpu1' add_user bob
     says 0 '^saved bob@gpu1, bob@gpu2 in ' as bob cluster use "$(grep -oP 'cluster use \K.*' <<<"$said")"
     said_times 1 'left out gpu3'
-    cluster add-user alice
+    add_user alice
     as alice cluster use alice@gpu1
     prints hello as bob run echo hello
 }
 
+# Follows each cure of the refusal.
+guards_against_rootless() {
+    says 1 'refused, since lab .* such as bob; run ' cluster add-user bob
+    laptop sh -c "$(grep -oP "run '\K[^']*" <<<"$said")" </dev/null
+    says 0 '^ops@gpu1: admits bob' cluster add-user bob
+    says 1 'such as alice, bob; leave out lab@gpu3, or accept that with --trust-rootless' cluster up lab@gpu3
+    prints '' daemons gpu3
+    says 0 'lab@gpu3. can act as an admin' cluster up lab@gpu3 --trust-rootless
+    says 0 . cluster up
+    never_said 'act as an admin'
+}
+
 takes_one_person() {
-    says 1 'took alice for a host' cluster add-user bob alice
+    says 1 'took alice for a host' add_user bob alice
     never_said 'spelling|create the account'
     says 0 'admits alice' laptop sh -c "$(grep -oP 'several people, run: \K.*' <<<"$said")" </dev/null
     said_times 4 '^ops@gpu[12]: admits (alice|bob) '
@@ -138,7 +152,7 @@ admits_after_reinstall() {
     says 0 'gpu2: admits bob, as the other hosts do' cluster up
     prints hello as bob -N ssh://bob@gpu2 run echo hello
     add_account carol 2003 gpu1 gpu2
-    cluster add-user carol
+    add_user carol
     as carol cluster use carol@gpu2
     prints hello as carol run echo hello
 }
@@ -184,9 +198,9 @@ follows_a_directory() {
         for id in $(seq 70001 70250); do echo "course$id:x:$id:ada"; done >group
         echo "domain users:x:80513:ada" >>group
         sed -Ei "s/^(passwd|group):.*/& extrausers/" /etc/nsswitch.conf'
-    cluster up ops@gpu2 --set 'user-group=domain users'
-    says 0 '^ops@gpu2: admits ada' cluster add-user ada
-    says 1 '^FAILED ops@gpu2: .* add carol to it in the directory service .extrausers' cluster add-user carol ops@gpu2
+    cluster up ops@gpu2 --set 'user-group=domain users' --trust-rootless
+    says 0 '^ops@gpu2: admits ada' add_user ada
+    says 1 '^FAILED ops@gpu2: .* add carol to it in the directory service .extrausers' add_user carol ops@gpu2
     never_said 'spelling|create the account'
 
     on gpu2 /opt/magpie/current/daemon api-token --role user --name ada >/dev/null
@@ -209,7 +223,7 @@ follows_a_directory() {
     says 125 'group domain users' as_ada "$client" run true
 
     laptop sh -c "$offer" </dev/null
-    says 0 '^ops@gpu2: admits carol' cluster add-user carol
+    says 0 '^ops@gpu2: admits carol' add_user carol
 }
 
 # answering ANSWER WORD...: runs `client cluster` on a terminal.
@@ -251,6 +265,7 @@ warns_before_down() {
 
 case_colleagues() {
     check "add-user and use let people in, and name what is amiss" lets_people_in
+    check "users and rootless nodes mix only on request" guards_against_rootless
     check "a second person is not blamed on the first" takes_one_person
     check "a task waits while its UID is someone else's" runs_as_nobody_else
     check "the founder sets limits and cancels, and reads no logs" runs_the_queue

@@ -195,6 +195,44 @@ case_kills() {
     check "killed at each restart of an upgrade, no task runs twice" completes_upgrade
 }
 
+# ---- releases ------------------------------------------------------------------------------------
+
+completes_stop_of_all() {
+    cluster up "${roots[@]}" --set allow-volume=/srv
+    start_tasks client
+    mark_old "${three[@]}"
+    says 1 'Stop and upgrade these nodes' answering n up
+    kill_at stopping client up --yes
+    says 0 . cluster up --yes
+    said_times 3 ' up .* root '
+    tasks_ran_once
+}
+
+upgrades_without_one() {
+    local others
+    mark_old "${three[@]}"
+    on gpu3 mv /etc/ssh/lab_keys /etc/ssh/kept_keys
+    says 1 'cannot upgrade gpu3; .*root@gpu3: ' cluster up --yes
+    on gpu3 mv /etc/ssh/kept_keys /etc/ssh/lab_keys
+    network gpu3 down
+    await "gpu3 counts as dead" says 0 '^gpu3 .*dead' client -N ssh://root@gpu1 nodes
+    await "on gpu2 too" says 0 '^gpu3 .*dead' client -N ssh://root@gpu2 nodes
+    says 1 '^FAILED root@gpu3' answering y up
+    said_times 2 ' up .* root '
+    prints fine client run echo fine
+    others=$(daemons gpu1 gpu2)
+    network gpu3 up
+    says 0 '^root@gpu3 +root +stop; start' cluster up --yes
+    prints "$others" daemons gpu1 gpu2
+    has_members 3
+    deletes_all
+}
+
+case_releases() {
+    check "killed while old nodes stop, the next run completes, and no task runs twice" completes_stop_of_all
+    check "an old host that is out of reach blocks the upgrade only while its node is alive" upgrades_without_one
+}
+
 # ---- adoption ------------------------------------------------------------------------------------
 
 # Follows the manual of 0.3.0, with the package that its own script makes.
@@ -223,11 +261,12 @@ adopts_release() {
     set_up_release
     start_tasks on gpu1 client
     before=$(on gpu1 client nodes -o json | jq -c 'map(.id) | sort')
-    says 0 . cluster up "${roots[@]}"
-    said_times 3 'adopt; upgrade from 0.3.0'
+    says 0 . cluster up --yes "${roots[@]}"
+    said_times 3 'stop; adopt; upgrade from 0.3.0'
     said_times 3 ' up .* root +1.25 '
     prints "$before" node_ids
-    tasks_ran_once
+    # Tasks of 0.3.0 cannot pause, so they start over if the stop outlasts a lease.
+    end_tasks
     for host in "${three[@]}"; do on "$host" dpkg --purge magpie; done
     changes_nothing
     deletes_all

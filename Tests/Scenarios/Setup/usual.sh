@@ -106,10 +106,15 @@ start_tasks() {
     for host in "${three[@]}"; do await "a task runs on $host" test -s "$lab/$host/srv/starts"; done
 }
 
-tasks_ran_once() {
+end_tasks() {
     local host
     for host in "${three[@]}"; do on "$host" touch /srv/end; done
     client wait "${tasks[@]}"
+}
+
+tasks_ran_once() {
+    local host
+    end_tasks
     for host in "${three[@]}"; do prints once on "$host" cat /srv/starts; done
 }
 
@@ -186,6 +191,29 @@ changes_under_tasks() {
     says 1 'newer than this client' cluster up
 }
 
+# mark_old HOST...: makes the nodes there pass for those of a release long ago, which `up` learns from this file.
+mark_old() {
+    local host
+    for host; do on "$host" sh -c 'echo 0.4.0 >/var/lib/magpie/node.build'; done
+}
+
+stops_all_first() {
+    local before ids
+    start_tasks client
+    mark_old gpu2
+    before=$(daemons "${three[@]}") ids=$(node_ids)
+    says 1 "root@gpu2 has the build 0.4.0.*'client cluster up' first" cluster down
+    mark_old gpu1 gpu3
+    says 1 'cannot upgrade root@gpu2, pat@gpu3; name all hosts' cluster up --build build1 --yes ops@gpu1
+    says 1 'no node was changed; .* add --yes' cluster up --build build1
+    said_times 4 'stop; start; upgrade from 0.4.0|^running tasks \(3\)'
+    prints "$before" daemons "${three[@]}"
+    says 0 . cluster up --build build1 --yes
+    prints 'stopping stopping stopping starting starting starting' xargs < <(grep -oP ': \K(stopping|starting)$' <<<"$said")
+    prints "$ids" node_ids
+    tasks_ran_once
+}
+
 deletes_but_volumes() {
     deletes_all
     prints once on gpu1 cat /srv/starts
@@ -199,6 +227,7 @@ case_root() {
     check "a remedy works as it is printed, whatever the login and the name" follows_remedies
     check "so does a refusal's, and the option keeps its values or its default" follows_refusals
     check "bad options are rolled back and a new build comes in, and no task runs twice" changes_under_tasks
+    check "nodes of an old release all stop first, after a question, and their tasks go on" stops_all_first
     check "down --delete-data leaves only the volumes" deletes_but_volumes
 }
 
@@ -255,6 +284,13 @@ bootstraps_mixed() {
     await "the groups agree" laptop sh -c '! client health | grep user-group'
 }
 
+refuses_users_beside_rootless() {
+    says 1 'refused, since lab .rootless node on lab@gpu3. can act as an admin' cluster add-user pat
+    says 1 'lab@gpu3. can act as an admin' cluster add-user pat ops@gpu1
+    on gpu1 sh -c '! id pat | grep -E "magpie|ops"'
+    says 1 'such as the group staff; .*--trust-rootless' cluster up ops@gpu1 --set user-group=staff
+}
+
 in_mixed() { laptop env --chdir=mixed "$@" </dev/null; }
 
 warns_of_void_limits() {
@@ -281,5 +317,6 @@ case_rootless() {
     check "down keeps the data, and up brings the nodes back" returns_with_data
     check "deleting one host spares the others, and the last leaves nothing" spares_other_hosts
     check "up of root and rootless hosts advises only what is due, and what works" bootstraps_mixed
+    check "no user gets in unasked beside a rootless node" refuses_users_beside_rootless
     check "a limit that the rootless node cannot enforce is reported" warns_of_void_limits
 }

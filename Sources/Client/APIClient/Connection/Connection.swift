@@ -222,8 +222,8 @@ package struct Connection: Sendable {
         return ServerError(
             status: Int(status.code), code: .init(error?.error.code ?? "unknown"),
             message: error?.error.message
-                ?? "\(name) responded with \(status); it is not a Magpie node, or it runs a "
-                + "different version", subcode: error?.error.subcode)
+                ?? "\(name) responded with \(status); it is not a Magpie node",
+            subcode: error?.error.subcode)
     }
 }
 

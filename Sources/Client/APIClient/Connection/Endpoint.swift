@@ -20,6 +20,7 @@ package struct Endpoint: Sendable {
     var alternatives: LoginStore?
     /// The node's token and TLS trust; `nil` if neither is needed.
     private var login: Login?
+    private let version = VersionCheck()
 
     /// How often to retry connecting to a Unix socket whose listen queue is full; retrying is safe,
     /// since nothing has been sent.
@@ -82,15 +83,34 @@ package struct Endpoint: Sendable {
     package var isOnThisMachine: Bool { Self.socketPath(of: name) != nil }
 
     /// Sends a request whose URL is only a path, and returns the response whatever its status.
+    ///
+    /// - Throws: `Unreachable`, also if the node's release is too far from this client's.
     func exchange(
         _ request: HTTPClientRequest, timeout: Duration, silenceMax: Duration?,
         connectionCountMax: Int? = nil
+    ) async throws -> HTTPClientResponse {
+        let response = try await send(
+            request, timeout: timeout, silenceMax: silenceMax,
+            connectionCountMax: connectionCountMax)
+        try await version.check(response, to: request, from: name) {
+            // Use a pool of its own: responses that wait for this one may fill the usual pool.
+            try await send(
+                HTTPClientRequest(url: APIPaths.description), timeout: Connection.answerWait,
+                silenceMax: Connection.answerWait, connectionCountMax: 1)
+        }
+        return response
+    }
+
+    private func send(
+        _ request: HTTPClientRequest, timeout: Duration, silenceMax: Duration?,
+        connectionCountMax: Int?
     ) async throws -> HTTPClientResponse {
         let http = try HTTPClients.client(
             for: name, login?.trust, silenceMax: silenceMax, connectionCountMax: connectionCountMax)
         do {
             var request = request
             request.url = base + request.url
+            request.headers.add(name: APIPaths.versionHeader, value: SoftwareVersion.text)
             if let authorization {
                 request.headers.add(name: "authorization", value: authorization)
             }

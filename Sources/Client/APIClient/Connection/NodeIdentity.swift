@@ -2,11 +2,9 @@ import ControlAPI
 
 /// The cluster that a node belongs to, and the user that it authenticates the client as.
 struct NodeIdentity: Sendable {
-    /// The authenticated user; `nil` from a node without user support.
-    private let user: String?
+    /// The authenticated user.
+    private let user: String
     /// The members' random IDs, which identify the cluster.
-    ///
-    /// Every Magpie release reports these IDs, but none reports a cluster ID.
     private let members: Set<String>
     /// Whether the node was evicted; it then still answers, but accepts no task.
     private(set) var isEvicted = false
@@ -26,6 +24,6 @@ struct NodeIdentity: Sendable {
     func difference(from earlier: NodeIdentity) -> String? {
         if members.isDisjoint(with: earlier.members) { return "it belongs to another cluster" }
         guard user != earlier.user else { return nil }
-        return "it knows you as \(user ?? "nobody"), not as \(earlier.user ?? "nobody")"
+        return "it knows you as \(user), not as \(earlier.user)"
     }
 }

@@ -119,22 +119,9 @@ extension Connection {
     /// would get.
     package func checkForwarding(to port: UInt16, of task: String) async throws {
         do {
-            _ = try await askNewRoute(for: "forward ports") {
-                try await ask(.POST, APIPaths.forward(task, port: port))
-            }
+            try await ask(.POST, APIPaths.forward(task, port: port))
         } catch let error as ServerError where error.status == 426 {
             // Status 426: access is granted, and only the upgrade is missing.
-        }
-    }
-
-    /// Throws if the node is too old to forward ports.
-    package func checkForwarding() async throws {
-        do {
-            try await ask(.GET, APIPaths.forward("0", port: 1))
-        } catch let error as ServerError {
-            // This GET always fails, but only a node without port forwarding reports an unknown
-            // path.
-            if error.isUnknownPath { throw InvalidInput(upgradeAdvice(for: "forward ports")) }
         }
     }
 }

@@ -42,13 +42,11 @@ extension Connection {
     package func prepare(image: String, _ policy: PullPolicy, arch: String? = nil) async throws {
         guard policy != .never, let name = ImageName(image) else { return }
         let lookup = try await lookUp(name)
-        // Skip the pull if the image exists, or if the node is too old to look up images. If an old
-        // node lacks the image, its own error tells the user how to pull.
-        if policy == .missing, lookup == nil || lookup?.digest != nil { return }
+        if policy == .missing, lookup.digest != nil { return }
         do {
             var request = PullRequest(reference: image)
             // Pulling again keeps the architecture, since others may use the name too.
-            request.arch = lookup?.arch ?? arch.flatMap { Architecture($0)?.description }
+            request.arch = lookup.arch ?? arch.flatMap { Architecture($0)?.description }
             _ = try await pull(request, of: name, lookup)
         } catch var error as ServerError where policy == .missing {
             error.message =
@@ -75,25 +73,18 @@ extension Connection {
         return path(APIPaths.images + route, [("name", whole)])
     }
 
-    /// Looks up an image name on the node; `nil` if the node is too old for lookups.
-    private func lookUp(_ name: ImageName) async throws -> ImageLookup? {
-        do {
-            return try await call(.GET, Self.path(ofImage: "\(name)", "/lookup")) as ImageLookup
-        } catch let error as ServerError where error.status == 404 {
-            return nil
-        }
+    private func lookUp(_ name: ImageName) async throws -> ImageLookup {
+        try await call(.GET, Self.path(ofImage: "\(name)", "/lookup"))
     }
 
     private func pull(
-        _ wish: PullRequest, of name: ImageName, _ lookup: ImageLookup?
+        _ wish: PullRequest, of name: ImageName, _ lookup: ImageLookup
     ) async throws -> ImageView {
-        let registry = lookup?.registry ?? name.registry ?? ImageName.dockerHub
+        let registry = lookup.registry
         var request = wish
         request.credentials = wish.credentials ?? StoredCredentials().find(for: name, at: registry)
-        // Always send a name: older nodes would tag a pull by digest as `latest`.
-        if name.digest != nil { request.name = wish.name ?? name.storedText }
         Output.notice("pulling \(name) from \(registry)")
-        let image = lookup == nil ? try await ask(request) : try await follow(request)
+        let image = try await follow(request)
         Output.notice(image.notice)
         return image
     }

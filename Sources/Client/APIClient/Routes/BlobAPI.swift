@@ -1,4 +1,3 @@
-import Synchronization
 import Foundation
 import AsyncHTTPClient
 import ControlAPI
@@ -16,15 +15,6 @@ package struct BlobAPI: Sendable {
     /// How long one request is retried.
     package var absenceMax = Outage.lengthMax
 
-    /// The nodes older than version 0.5.0, which transfer one blob per request.
-    private let olderNodes = NodeNames()
-
-    private final class NodeNames: Sendable {
-        let all = Mutex<Set<String>>([])
-    }
-
-    /// How many blobs are requested concurrently from a node without batch routes.
-    private static let singleReadsMax = 6
     /// How long a node may take to store one blob, on a slow link that others share.
     private static let blobWait: Duration = .seconds(300)
     /// How long a node may take to check and sync a whole tree.
@@ -33,39 +23,16 @@ package struct BlobAPI: Sendable {
     /// Makes a blob client that sends its requests through `connection`.
     package init(_ connection: Connection) { self.connection = connection }
 
-    /// Checks that the node is there and can store files; returns the nodes' architectures, if it
-    /// tells them.
+    /// The architectures of the nodes that run tasks; fails at once if the connection is refused.
     @discardableResult
-    package func checkSupport() async throws -> [Architecture] {
+    package func architectures() async throws -> [Architecture] {
+        let reply: BlobList
         do {
-            return try await probe(software: nil).architectures?.compactMap { Architecture($0) }
-                ?? []
-        } catch let error as ServerError where [404, 405].contains(error.status) {
-            throw InvalidInput(connection.upgradeAdvice(for: "transfer files"))
+            reply = try await askMissing([])
+        } catch let error where error.isPassing && (error as? Unreachable)?.isRefused != true {
+            reply = try await repeating { try await askMissing([]) }
         }
-    }
-
-    /// Why the cluster cannot run a task with the same paths and home folder as on the submitter's
-    /// machine; `nil` if it can.
-    package func homeRefusal() async throws -> String? {
-        do {
-            try await probe(software: nil, home: true)
-            return nil
-        } catch let error as ServerError where [400, 404, 405, 409].contains(error.status) {
-            return "some nodes run a version before 0.6.0"
-        }
-    }
-
-    /// Why the cluster cannot run tasks with installed folders; `nil` if it can.
-    package func softwareRefusal() async throws -> String? {
-        do {
-            try await probe(software: true)
-            return nil
-        } catch let error as ServerError where [400, 404, 405].contains(error.status) {
-            return connection.upgradeAdvice(for: "mount installed folders")
-        } catch let error as ServerError where error.status == 409 {
-            return error.message
-        }
+        return (reply.architectures ?? []).compactMap { Architecture($0) }
     }
 
     /// The digests in `digests` that the node lacks.
@@ -79,22 +46,18 @@ package struct BlobAPI: Sendable {
         return missing
     }
 
-    /// Whether to use the batch routes: true until the node turns out to lack them.
-    package var takesBatches: Bool { olderNodes.all.withLock { !$0.contains(connection.name) } }
-
     /// Uploads blobs to the node; their total size must not exceed the maximum size of a single
     /// blob.
     package func put(_ blobs: [BlobBatch.Blob]) async throws {
-        if blobs.count > 1, takesBatches {
-            let body = ByteBuffer(bytes: blobs.flatMap { BlobBatch.header(of: $0) + $0.bytes })
-            do {
-                return try await repeating {
-                    _ = try await connection.upload(
-                        .POST, APIPaths.blobs, .bytes(body), timeout: Self.blobWait)
-                }
-            } catch let error as ServerError where noteOlderNode(error) {}
+        guard blobs.count > 1 else {
+            for blob in blobs { try await put(blob.bytes, as: blob.digest) }
+            return
         }
-        for blob in blobs { try await put(blob.bytes, as: blob.digest) }
+        let body = ByteBuffer(bytes: blobs.flatMap { BlobBatch.header(of: $0) + $0.bytes })
+        try await repeating {
+            _ = try await connection.upload(
+                .POST, APIPaths.blobs, .bytes(body), timeout: Self.blobWait)
+        }
     }
 
     /// Downloads up to `BlobBatch.countMax` blobs in order without verifying them, and resumes
@@ -108,8 +71,7 @@ package struct BlobAPI: Sendable {
             let count = rest.count
             try await repeating {
                 do {
-                    try await takesBatches ? readBatch(&rest, take) : readEach(&rest, take)
-                } catch let error as ServerError where noteOlderNode(error) {
+                    try await readBatch(&rest, take)
                 } catch let error where error.isPassing && rest.count < count {
                     // Some blobs arrived, so restart the outage timer.
                 }
@@ -135,29 +97,6 @@ package struct BlobAPI: Sendable {
             throw Unreachable(node: connection.name, error)
         }
         guard rest.isEmpty else { throw connection.earlyEnd }
-    }
-
-    private func readEach(
-        _ rest: inout ArraySlice<TreeBlob>, _ take: ([UInt8]) async throws -> Void
-    ) async throws {
-        var reads: [Task<[UInt8], any Error>] = []
-        defer { for read in reads { read.cancel() } }
-        while !rest.isEmpty {
-            for blob in rest.prefix(Self.singleReadsMax).dropFirst(reads.count) {
-                reads.append(
-                    Task {
-                        do { return try await readOnce(blob) } catch is ServerError { return [] }
-                    })
-            }
-            try await take(reads.removeFirst().value)
-            rest.removeFirst()
-        }
-    }
-
-    private func noteOlderNode(_ error: ServerError) -> Bool {
-        guard [404, 405].contains(error.status) else { return false }
-        olderNodes.all.withLock { _ = $0.insert(connection.name) }
-        return true
     }
 
     private func put(_ bytes: [UInt8], as digest: BlobDigest) async throws {
@@ -223,22 +162,9 @@ package struct BlobAPI: Sendable {
         }
     }
 
-    /// Probes the node with an empty blob query; fails at once if the connection is refused.
-    @discardableResult
-    private func probe(software: Bool?, home: Bool? = nil) async throws -> BlobList {
-        do {
-            return try await askMissing([], software: software, home: home)
-        } catch let error where error.isPassing && (error as? Unreachable)?.isRefused != true {
-            return try await repeating { try await askMissing([], software: software, home: home) }
-        }
-    }
-
-    private func askMissing(_ digests: [String], software: Bool? = nil, home: Bool? = nil)
-        async throws -> BlobList
-    {
+    private func askMissing(_ digests: [String]) async throws -> BlobList {
         try await connection.call(
-            .POST, APIPaths.missingBlobs,
-            BlobList(digests: digests, software: software, home: home),
+            .POST, APIPaths.missingBlobs, BlobList(digests: digests),
             timeout: digests.isEmpty ? Connection.answerWait : BlobAPI.blobWait)
     }
 

@@ -3,7 +3,7 @@ import Model
 import NIOHTTP1
 
 // The API calls that change many tasks in one request. Each returns what it has settled, and the
-// caller sends one request for each other task. That also serves older nodes, which settle nothing.
+// caller sends one request for each other task.
 extension Connection {
     /// How long a node may take to store and confirm the update of a full list.
     private static let bulkUpdateWait: Duration = .seconds(120)
@@ -28,8 +28,8 @@ extension Connection {
                     return nil
                 }
             }
-        } catch let error as ServerError where [400, 403, 404, 405].contains(error.status) {
-            // The node is too old, or refuses the caller; the single requests say which.
+        } catch let error as ServerError where [400, 403].contains(error.status) {
+            // The single requests say what is refused, and why.
         }
         return canceled
     }
@@ -41,17 +41,13 @@ extension Connection {
         async throws -> [String: UpdateOutcome]
     {
         var outcomes: [String: UpdateOutcome] = [:]
-        do {
-            for (update, ids) in try await requests(for: ids, request, time) {
-                for batch in Self.batches(of: ids) {
-                    let reply: [UpdateOutcome] = try await call(
-                        .POST, APIPaths.bulkUpdate, BulkUpdateRequest(ids: batch, update: update),
-                        timeout: Self.bulkUpdateWait)
-                    for outcome in reply { for id in outcome.ids { outcomes[id] = outcome } }
-                }
+        for (update, ids) in try await requests(for: ids, request, time) {
+            for batch in Self.batches(of: ids) {
+                let reply: [UpdateOutcome] = try await call(
+                    .POST, APIPaths.bulkUpdate, BulkUpdateRequest(ids: batch, update: update),
+                    timeout: Self.bulkUpdateWait)
+                for outcome in reply { for id in outcome.ids { outcomes[id] = outcome } }
             }
-        } catch let error as ServerError where [404, 405].contains(error.status) {
-            // The node is too old.
         }
         return outcomes
     }

@@ -22,7 +22,7 @@ extension Connection {
     /// The cluster's health; `withResults` also counts the copies of unfetched results.
     package func health(withResults: Bool = false) async throws -> HealthView {
         let route = APIPaths.clusterHealth + (withResults ? "?results=true" : "")
-        return try await call(.GET, route, to: "report the cluster's health")
+        return try await call(.GET, route)
     }
 
     /// Health findings on results that are lost or have one copy; empty if the query fails.
@@ -37,9 +37,7 @@ extension Connection {
 
     /// Accepts that a node has fewer GPUs than before.
     package func accept(node: String) async throws {
-        _ = try await askNewRoute(for: "notice missing GPUs") {
-            try await ask(.POST, path(of: node, "accept"))
-        }
+        try await ask(.POST, path(of: node, "accept"))
     }
 
     /// Evicts a node and, with `cascade`, the nodes that it admitted.
@@ -49,7 +47,7 @@ extension Connection {
 
     /// Begins or changes a node's drain.
     package func drain(node: String, _ request: DrainRequest) async throws -> DrainStatusView {
-        try await call(.POST, path(of: node, "drain"), request, to: "drain nodes")
+        try await call(.POST, path(of: node, "drain"), request)
     }
 
     /// A drain's progress; retries while the node restarts.
@@ -59,17 +57,17 @@ extension Connection {
 
     /// Undoes a drain.
     package func resume(node: String) async throws -> DrainStatusView {
-        try await call(.POST, path(of: node, "resume"), to: "drain nodes")
+        try await call(.POST, path(of: node, "resume"))
     }
 
     /// The submitters' limits, and what counts against them.
     package func limits() async throws -> LimitsView {
-        try await call(.GET, APIPaths.limits, to: "show limits")
+        try await call(.GET, APIPaths.limits)
     }
 
     /// Sets or removes limits.
     package func change(_ request: LimitRequest) async throws -> LimitsView {
-        try await call(.POST, APIPaths.limitChange, request, to: "set limits")
+        try await call(.POST, APIPaths.limitChange, request)
     }
 
     /// The resource usage of one submitter, or of each, in a period.
@@ -78,14 +76,7 @@ extension Connection {
     {
         let period = [("since", since), ("until", until)].map { ($0, $1.map(Quantities.text)) }
         let path = Self.path(APIPaths.usage, period + [("submitter", name)])
-        return try await call(.GET, path, timeout: .seconds(120), to: "report usage")
-    }
-
-    /// Checks that the node knows the caller, and has a dashboard.
-    package func checkDashboard() async throws {
-        try await askNewRoute(for: "serve a dashboard") {
-            for path in [APIPaths.access, APIPaths.dashboard] { try await ask(.GET, path) }
-        }
+        return try await call(.GET, path, timeout: .seconds(120))
     }
 
     private func path(of node: String, _ verb: String) throws -> String {

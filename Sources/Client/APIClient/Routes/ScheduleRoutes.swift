@@ -8,12 +8,12 @@ extension Connection {
     /// cluster supports schedules.
     package func check(cron: String, zone: String) async throws {
         let path = Self.path(APIPaths.cron, [("cron", cron), ("time_zone", zone)])
-        let _: [String] = try await call(.GET, path, to: "run schedules")
+        let _: [String] = try await call(.GET, path)
     }
 
     /// All schedules.
     package func schedules() async throws -> [ScheduleView] {
-        try await call(.GET, APIPaths.schedules, to: "run schedules")
+        try await call(.GET, APIPaths.schedules)
     }
 
     /// Finds a schedule by name, ID or partial ID.
@@ -44,6 +44,6 @@ extension Connection {
             throw InvalidInput(
                 "\(Shell.quoted(name)) is not a schedule's name or ID; see: client schedule list")
         }
-        return try await call(method, APIPaths.schedule(name) + rest, to: "run schedules")
+        return try await call(method, APIPaths.schedule(name) + rest)
     }
 }

@@ -14,55 +14,23 @@ extension Connection {
         _ request: SubmitRequest, isAttached: Bool = false, absenceMax: Duration = Outage.lengthMax
     ) async throws -> SubmitReply {
         let path = APIPaths.tasks + (isAttached ? "?attached=true" : "")
-        do {
-            return try await submit(
-                request, to: path, Self.subject(request.id), errorCode: 125, absenceMax)
-        } catch let failure as ClientFailure {
-            if let feature = failure.refusal?.lackedFeature {
-                throw ClientFailure(upgradeAdvice(for: feature), code: 125)
-            }
-            guard let spec = failure.refusal?.acceptable(insteadOf: request.spec) else {
-                throw failure
-            }
-            return try await submit(
-                SubmitRequest(id: request.id, spec: spec, ack: request.ack), isAttached: isAttached)
-        }
+        return try await submit(
+            request, to: path, Self.subject(request.id), errorCode: 125, absenceMax)
     }
 
     /// Resubmits the work that an earlier task did not complete.
     package func retry(_ id: String, _ request: RetryRequest) async throws -> SubmitReply {
-        do {
-            return try await submit(
-                request, to: "\(APIPaths.task(id))/retry", Self.subject(request.id))
-        } catch let failure as ClientFailure where failure.refusal?.isUnknownPath == true {
-            throw ClientFailure(upgradeAdvice(for: "retry tasks"))
-        } catch let failure as ClientFailure where failure.refusal?.lacksField("changes") == true {
-            throw ClientFailure(upgradeAdvice(for: "retry a task with other options"))
-        } catch let failure as ClientFailure where failure.refusal?.lacksField("current") == true {
-            throw ClientFailure(upgradeAdvice(for: "retry a task with its current files"))
-        } catch let failure as ClientFailure where failure.refusal?.lacksField("parents") == true {
-            throw ClientFailure(upgradeAdvice(for: "let a retry wait for its parent's retry"))
-        }
+        try await submit(request, to: "\(APIPaths.task(id))/retry", Self.subject(request.id))
     }
 
     /// The tasks that depend on a task, directly or through others, each after its parents.
     package func dependents(of id: String) async throws -> [TaskView] {
-        try await call(.GET, "\(APIPaths.task(id))/dependents", to: "retry a task's dependents")
+        try await call(.GET, "\(APIPaths.task(id))/dependents")
     }
 
     /// Adds a schedule.
     package func add(_ request: AddScheduleRequest) async throws -> AddScheduleReply {
-        do {
-            return try await submit(
-                request, to: APIPaths.schedules, ("schedule", "client schedule list"))
-        } catch let failure as ClientFailure {
-            guard let spec = failure.refusal?.acceptable(insteadOf: request.spec) else {
-                throw failure
-            }
-            var older = request
-            older.spec = spec
-            return try await add(older)
-        }
+        try await submit(request, to: APIPaths.schedules, ("schedule", "client schedule list"))
     }
 
     /// Submits an extra run of a schedule.

@@ -34,14 +34,17 @@ extension Connection {
         let response = try await list(
             in: states, choice, submitter: submitter, window: window,
             flag: isUnfetched ? "unfetched" : nil, accept: APIPaths.frames)
-        return try await forEachTask(
-            in: response, states, choice, window: window, isUnfetched: isUnfetched, take)
+        _ = try await readFrames(in: response.body) { (tasks: [TaskView]) -> Never? in
+            try tasks.forEach(take)
+            return nil
+        }
+        return response.headers.first(name: TaskWindow.omittedHeader).flatMap { Int($0) } ?? 0
     }
 
     /// Lists the matching tasks briefly, in order of submission; with `explains`, the node says why
     /// they wait.
     ///
-    /// With `isWhole` the node sends whole tasks; an older one always does, and has no reasons.
+    /// With `isWhole` the node sends whole tasks.
     package func briefs(
         in states: [RunState] = [], _ choice: TaskFilter = TaskFilter(), submitter: String? = nil,
         window: TaskWindow = TaskWindow(), explains: Bool = false, isWhole: Bool = false
@@ -49,12 +52,13 @@ extension Connection {
         let response = try await list(
             in: states, choice, submitter: submitter, window: window,
             flag: explains ? "reasons" : nil,
-            accept: isWhole ? APIPaths.frames : "\(APIPaths.briefs), \(APIPaths.frames)")
+            accept: isWhole ? APIPaths.frames : APIPaths.briefs)
         var (found, lines) = ([TaskBrief](), TaskBriefLines())
-        guard response.headers.first(name: "content-type") == APIPaths.briefs else {
-            _ = try await forEachTask(
-                in: response, states, choice, window: window, isUnfetched: false
-            ) { found.append(TaskBrief($0)) }
+        guard !isWhole else {
+            _ = try await readFrames(in: response.body) { (tasks: [TaskView]) -> Never? in
+                found += tasks.map { TaskBrief($0) }
+                return nil
+            }
             return found
         }
         do {
@@ -80,41 +84,5 @@ extension Connection {
         return try await send(
             .GET, Connection.path(APIPaths.tasks, parameters), nil, accept: accept,
             timeout: Connection.answerWait)
-    }
-
-    private func forEachTask(
-        in response: HTTPClientResponse, _ states: [RunState], _ choice: TaskFilter,
-        window: TaskWindow, isUnfetched: Bool, _ take: (TaskView) throws -> Void
-    ) async throws -> Int {
-        // An older node ignores the name filter and `window`, and sends all tasks.
-        let omittedCount = response.headers.first(name: TaskWindow.omittedHeader).flatMap {
-            Int($0)
-        }
-        var held = omittedCount == nil && !window.isWhole ? TaskWindowFilter<TaskView>(window) : nil
-        try await forEachTask(in: response, states) { task in
-            guard !isUnfetched || task.keptUntil != nil else {
-                throw InvalidInput(upgradeAdvice(for: "tell which results were fetched"))
-            }
-            guard choice.contains(name: task.name, labels: task.labels ?? []) else { return }
-            if held == nil { try take(task) } else { held?.add(task, ended: task.endTime) }
-        }
-        guard let selection = held?.finish() else { return omittedCount ?? 0 }
-        try selection.items.forEach(take)
-        return selection.omittedCount
-    }
-
-    private func forEachTask(
-        in response: HTTPClientResponse, _ states: [RunState], _ body: (TaskView) throws -> Void
-    ) async throws {
-        guard response.headers.first(name: "content-type") == APIPaths.frames else {
-            // An older node sends one JSON array, and ignores the state filter.
-            let all: [TaskView] = try await collect(response).decoded()
-            for task in all where states.isEmpty || states.contains(task.state) { try body(task) }
-            return
-        }
-        _ = try await readFrames(in: response.body) { (tasks: [TaskView]) -> Never? in
-            try tasks.forEach(body)
-            return nil
-        }
     }
 }

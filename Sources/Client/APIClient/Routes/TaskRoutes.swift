@@ -24,19 +24,15 @@ extension Connection {
         try await ask(.POST, "\(APIPaths.task(id))/cancel", timeout: timeout)
     }
 
-    /// Cancels all selected tasks, and returns their number; `nil` if the node is too old for that.
-    package func cancel(all request: CancelRequest) async throws -> Int? {
-        do {
-            let count = try await readFrames(APIPaths.bulkCancel, method: .POST, request) {
-                (frames: [CancelFrame]) in
-                if let error = frames.compactMap(\.error).first { throw ClientFailure(error) }
-                return frames.compactMap(\.count).first
-            }
-            guard let count else { throw earlyEnd }
-            return count
-        } catch let error as ServerError where [404, 405].contains(error.status) {
-            return nil
+    /// Cancels all selected tasks, and returns their number.
+    package func cancel(all request: CancelRequest) async throws -> Int {
+        let count = try await readFrames(APIPaths.bulkCancel, method: .POST, request) {
+            (frames: [CancelFrame]) in
+            if let error = frames.compactMap(\.error).first { throw ClientFailure(error) }
+            return frames.compactMap(\.count).first
         }
+        guard let count else { throw earlyEnd }
+        return count
     }
 
     /// Sends a signal to a task's main process.
@@ -100,33 +96,23 @@ extension Connection {
 
     /// The files that were sent with a task.
     package func inputs(of id: String) async throws -> TreeView {
-        do {
-            return try await call(
-                .POST, "\(APIPaths.task(id))/snapshot", SnapshotRequest(path: nil, inputs: true))
-        } catch let error as ServerError where error.lacksField("inputs") {
-            throw ClientFailure(upgradeAdvice(for: "give a task's inputs"))
-        }
+        try await call(
+            .POST, "\(APIPaths.task(id))/snapshot", SnapshotRequest(path: nil, inputs: true))
     }
 
     /// The data for comparing runs: one row for a task, or one for each member of an array.
     package func rows(of id: String) async throws -> [RowView] {
         var rows: [RowView] = []
-        _ = try await askNewRoute(for: "compare runs") {
-            try await readFrames(APIPaths.rows(id)) { (more: [RowView]) -> Never? in
-                rows += more
-                return nil
-            }
+        _ = try await readFrames(APIPaths.rows(id)) { (more: [RowView]) -> Never? in
+            rows += more
+            return nil
         }
         return rows
     }
 
     /// Discards a task's results.
     package func discard(_ task: TaskView) async throws {
-        do {
-            try await ask(.POST, "\(APIPaths.task(task.id))/discard")
-        } catch let error as ServerError where error.status == 404 && task.keptUntil == nil {
-            throw ClientFailure(upgradeAdvice(for: "discard results"))
-        }
+        try await ask(.POST, "\(APIPaths.task(task.id))/discard")
     }
 
     /// Calls `take` on each change of a task until its outcome is confirmed; reconnects if the node

@@ -17,7 +17,7 @@ extension TaskView {
 
     /// The tasks that this one is a retry of, oldest first.
     ///
-    /// Older nodes, and a retry of one member, name only the arrays whose files it inherits.
+    /// A retry that was stored before 0.8.0, and one of a member, names only the arrays whose files it inherits.
     package var earlierRuns: [String] {
         let replaced = replaces ?? []
         return (array?.retryOf ?? []).filter { !replaced.contains($0) } + replaced
@@ -30,8 +30,6 @@ extension TaskView {
     package var allOutputs: [OutputsView] { (ranks?.map(\.outputs) ?? [outputs]).compactMap { $0 } }
 
     /// Throws if the task has no rank `number`.
-    ///
-    /// The client checks this because an older node would ignore the rank.
     package func check(rank number: Int?) throws(InvalidInput) {
         guard let number else { return }
         guard let ranks else {

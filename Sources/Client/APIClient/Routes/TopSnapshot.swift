@@ -31,7 +31,7 @@ extension TopSnapshot {
             ("state", "running"), ("order", "newest"), ("stale", "true"),
             ("limit", "\(Self.taskCountMax)"),
         ]
-        overview = try await node.call(.GET, APIPaths.overview, to: "report an overview")
+        overview = try await node.call(.GET, APIPaths.overview)
         health = try await node.health()
         history = try await node.call(.GET, APIPaths.history)
         shares = try await node.call(.GET, APIPaths.shares)

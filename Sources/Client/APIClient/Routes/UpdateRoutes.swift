@@ -45,7 +45,7 @@ extension Connection {
         try time?.apply(to: &request, for: task)
         let reply: UpdateReply = try await call(
             .POST, "\(APIPaths.task(task.id))/update", request,
-            timeout: Self.answerWait + Self.confirmationWait, to: "update tasks")
+            timeout: Self.answerWait + Self.confirmationWait)
         return reply.effects
     }
 
@@ -60,23 +60,23 @@ extension Connection {
 
     /// Where the caller's messages go.
     package func destinations() async throws -> NotifyView {
-        try await call(.GET, APIPaths.notify, to: "send messages")
+        try await call(.GET, APIPaths.notify)
     }
 
     /// Sets where the caller's messages go.
     package func setDestination(_ request: NotifyRequest) async throws -> NotifyView {
-        try await call(.PUT, APIPaths.notify, request, to: "send messages")
+        try await call(.PUT, APIPaths.notify, request)
     }
 
     /// Stops the caller's messages.
     package func removeDestination(isForHealth: Bool) async throws -> NotifyView {
-        try await call(.DELETE, "\(APIPaths.notify)?health=\(isForHealth)", to: "send messages")
+        try await call(.DELETE, "\(APIPaths.notify)?health=\(isForHealth)")
     }
 
     /// Has the node send a test message.
     package func testDestination(isForHealth: Bool) async throws -> NotifyTestReply {
         try await call(
             .POST, "\(APIPaths.notifyTest)?health=\(isForHealth)",
-            timeout: Self.answerWait + Self.confirmationWait, to: "send messages")
+            timeout: Self.answerWait + Self.confirmationWait)
     }
 }

@@ -15,7 +15,6 @@ struct SSHFailure: Error {
 
     static let notStartedCode: Int32 = 98
     private static let ownCode: Int32 = 255
-    private static let usageCode: Int32 = 64
     private static let linesShownMax = 3
     /// The maximum number of retries after a busy sshd drops a login.
     private static let busyRetriesMax = 5
@@ -50,9 +49,6 @@ struct SSHFailure: Error {
             failure.cause = "Magpie is not installed there"
             failure.remedy =
                 "Put its client on the PATH of ssh's commands, or run: client cluster up \(host)"
-        case Self.usageCode:
-            failure.cause = "the client there is older than 0.4.0"
-            failure.remedy = "Upgrade it with: client cluster up \(host)"
         case 128 + SIGALRM: failure.cause = "the login did not finish"
         default:
             guard let refusal else { break }

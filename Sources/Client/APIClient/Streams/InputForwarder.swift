@@ -134,7 +134,7 @@ package final class InputForwarder: @unchecked Sendable {
             heard()
             return false
         }
-        guard error.isNoInput else { return false }
+        guard error.subcode == ErrorBody.noInput else { return false }
         lock.withLock { pending.lose(error.message) }
         Output.notice(error.message)
         return true

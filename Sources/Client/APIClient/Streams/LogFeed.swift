@@ -14,8 +14,7 @@ package struct LogSelection {
     package var hasTimes = false
     /// The time range of the output.
     package var since, until: WallTime?
-    /// Whether the node may shorten lines with `BriefLine`; versions up to 0.5.0 ignore this
-    /// option.
+    /// Whether the node may shorten lines with `BriefLine`.
     var isBrief = false
 
     /// Selects everything.

@@ -14,9 +14,8 @@ struct HealthCommand: AsyncParsableCommand {
             runtime, memory, file store, address, ports, mounts or GPUs.
 
             Notes do not change the exit code: drained nodes, also while they are down, suspect \
-            nodes, nodes with --no-tasks, options in which nodes differ, mixed versions, older \
-            nodes whose state is unknown, fewer than three nodes, and unfetched results that are \
-            lost or have one copy.
+            nodes, nodes with --no-tasks, options in which nodes differ, mixed versions, fewer \
+            than three nodes, and unfetched results that are lost or have one copy.
             """)
 
     /// How the report is shown.
@@ -28,7 +27,7 @@ struct HealthCommand: AsyncParsableCommand {
     func run() async throws {
         let health: HealthView
         do {
-            health = Self.markingOlderDaemon(try await common.connection.health(withResults: true))
+            health = try await common.connection.health(withResults: true)
         } catch let error as Unreachable {
             health = Self.report(of: error)
         }
@@ -46,19 +45,6 @@ struct HealthCommand: AsyncParsableCommand {
                 ["\(finding.severity == "note" ? "note" : "problem"): \(finding.message)"]
                     + (finding.remedy.map { ["  -> \($0)"] } ?? [])
             }
-    }
-
-    /// Adds a note if the daemon is 0.2.0, which does not check other nodes' health.
-    static func markingOlderDaemon(_ health: HealthView) -> HealthView {
-        guard health.unconfirmed == nil else { return health }
-        var health = health
-        health.findings.append(
-            HealthFindingView(
-                isFailure: false, code: "state_unknown",
-                message: "node \(health.node) runs release 0.2.0, which checks only its own disk, "
-                    + "and shows its version as 0.1.0",
-                remedy: "ask an upgraded node for the state of all nodes", nodes: [health.node]))
-        return health
     }
 
     /// A health report for an unreachable daemon, so that monitoring tools get the usual format.

@@ -171,9 +171,7 @@ struct LimitsUnsetCommand: AsyncParsableCommand {
             (LimitKind.gpus, gpus), (.cpus, cpus), (.memory, memory), (.tasks, tasks),
             (.timeout, timeout), (.defaultTimeout, defaultTimeout),
         ]
-        var named = flags.filter(\.1).map(\.0)
-        // Name only the kinds that are in use, since an older node refuses those about time.
-        if named.isEmpty { named = try await common.connection.limits().kinds }
+        let named = flags.filter(\.1).map(\.0).nonEmpty ?? LimitKind.allCases
         try await owner.send(to: common.node) { $0.unset = named.map(\.name) }
     }
 }

@@ -61,8 +61,6 @@ struct NodesListCommand: AsyncParsableCommand {
         let hasResources = nodes.contains { $0.resources?.isEmpty == false }
         let hasReasons = nodes.contains { $0.drain?.reason != nil }
         let hasProblems = nodes.contains { $0.problems?.isEmpty == false }
-        // Detect an old daemon, which shows version 0.2.0 as 0.1.0 and omits problems.
-        let isDaemonOlder = nodes.allSatisfy { $0.problems == nil }
         let current = nodes.filter(\.state.isMember)
         let hasVersions = !isWide && Set(current.map(\.version)).count > 1
         let hasArchitectures = current.compactMap(\.arch).contains {
@@ -77,7 +75,6 @@ struct NodesListCommand: AsyncParsableCommand {
                 + (hasStores ? ["STORE", "UNFETCHED", "FREE"] : []))
         if hasArchitectures { table.rows[0].append("ARCH") }
         for node in nodes {
-            let version = isDaemonOlder && node.version == "0.1.0" ? "0.1.0/0.2.0" : node.version
             var row = [
                 node.name, state(of: node), node.address,
                 node.leader ? "leader" : node.voter ? "voter" : "-", "\(node.running)",
@@ -86,7 +83,7 @@ struct NodesListCommand: AsyncParsableCommand {
             ]
             if isWide {
                 row += [
-                    node.eligible ? "yes" : "no", "\(node.incarnation)", version,
+                    node.eligible ? "yes" : "no", "\(node.incarnation)", node.version,
                     node.labels.isEmpty ? "-" : node.labels.joined(separator: ","), node.id,
                     node.evicted.map {
                         "\(ClockZone.local.text($0, showsMilliseconds: true)) at \(node.evictedBy ?? "?")"
@@ -95,7 +92,7 @@ struct NodesListCommand: AsyncParsableCommand {
             }
             if hasResources { row.append(text(node.resources ?? [:])) }
             if hasReasons { row.append(node.drain?.reason ?? "-") }
-            if hasVersions { row.append(version) }
+            if hasVersions { row.append(node.version) }
             if hasProblems { row.append(problems(of: node)) }
             if hasStores {
                 let sizes = node.store.map { [$0.usedBytes, $0.unfetchedBytes, $0.freeBytes] }

@@ -91,7 +91,7 @@ struct UsageTable {
                 "\(nodes.joined(separator: ", ")) \(cause); what ran there counts only while its task is kept"
         }
         return [
-            start, uncounted(report.silentNodes, "sent no daily totals (down, or not upgraded)"),
+            start, uncounted(report.silentNodes, "sent no daily totals"),
             uncounted(report.departedNodes, "left the cluster with the daily totals"),
             report.apportioned == true
                 ? "tasks that are no longer kept count by the day (UTC), so the period's first and "

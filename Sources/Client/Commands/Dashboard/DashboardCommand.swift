@@ -59,10 +59,10 @@ struct DashboardCommand: AsyncParsableCommand {
         await proxy.run()
     }
 
-    /// Checks that the node is there, accepts the login and has a dashboard.
+    /// Checks that the node is there, and accepts the login.
     private func connect() async throws -> Connection {
         let node = try common.connection
-        try await node.checkDashboard()
+        _ = try await node.access()
         return node
     }
 

@@ -32,12 +32,7 @@ extension StatusPage {
         let remark =
             kept.message.map { "; \($0)" } ?? (kept.final ? ", taken at the end of an attempt" : "")
         let text = "\(CheckpointText.time(of: kept, now: now)), \(UsageText.size(kept.files))"
-        // An older node reports only the newest checkpoint, without a name.
-        guard let name = kept.name else {
-            return [
-                (label, text + remark), ("  Copy", command("cp", "\(shortID):\(kept.folder)", ".")),
-            ]
-        }
+        guard let name = kept.name else { return [(label, text + remark)] }
         return [
             (label, text + remark), ("  Resume", retryCommand(["--from", name])),
             ("  Copy", command("cp", "--from", name, "\(shortID):", "checkpoint-\(name)/")),

@@ -65,7 +65,7 @@ struct RetryCommand: AsyncParsableCommand {
         let (connection, changes) = (try common.connection, try changes.read())
         let task = try await connection.findTask(id)
         // Check `--from`, unless the spec is hidden from us: the node then refuses the retry.
-        if let from, task.spec != nil { _ = try task.checkpoint(named: from, connection) }
+        if let from, task.spec != nil { _ = try task.checkpoint(named: from) }
         var retry = RetryRun(connection)
         (retry.ack, retry.from, retry.changes) = (ack, from, changes)
         (retry.isFresh, retry.takesDependents) = (fresh, withDependents)
@@ -130,7 +130,7 @@ struct RetryArguments: ParsableArguments {
     @Option(for: \.priority, parsing: .unconditional) var priority: String?
     @Flag(for: \.preemptible) var preemptible: Bool
 
-    /// The requested changes; `nil` if there are none, since older nodes don't know `changes`.
+    /// The requested changes; `nil` if there are none.
     func read() throws -> RetryChanges? {
         var changes = RetryChanges()
         do {

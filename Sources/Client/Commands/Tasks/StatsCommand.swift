@@ -109,13 +109,8 @@ struct StatsCommand: AsyncParsableCommand {
         of arrays: Set<String>, _ connection: Connection
     ) async throws -> [String] {
         guard !arrays.isEmpty else { return [] }
-        do {
-            return try await connection.runningChunks(limit: Self.chunkCountMax)
-                .firstMembers(of: arrays).map(\.description)
-        } catch let error as ServerError where error.status == 404 {
-            if !follow { Output.notice(connection.upgradeAdvice(for: "list running members")) }
-            return []
-        }
+        return try await connection.runningChunks(limit: Self.chunkCountMax)
+            .firstMembers(of: arrays).map(\.description)
     }
 
     private func show(_ stats: [StatsView], _ marks: inout [String: Mark]) throws {

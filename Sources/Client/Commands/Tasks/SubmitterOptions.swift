@@ -24,17 +24,7 @@ struct SubmitterOptions: ParsableArguments {
     }
 
     /// The selected submitter; `nil` if the options select none.
-    ///
-    /// - Throws: `InvalidInput` if the node is too old for submitters, and would ignore the filter.
     func name(on connection: Connection) async throws -> String? {
-        guard isGiven else { return nil }
-        var caller: String?
-        do {
-            caller = try await connection.access().name
-        } catch let error as ServerError where error.status == 404 {}
-        guard let caller else {
-            throw InvalidInput(connection.upgradeAdvice(for: "select tasks by submitter"))
-        }
-        return submitter ?? caller
+        mine ? try await connection.access().name : submitter
     }
 }

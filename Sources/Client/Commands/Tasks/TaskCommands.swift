@@ -30,9 +30,8 @@ struct CancelCommand: AsyncParsableCommand {
 
     func run() async throws {
         let connection = try common.connection
-        if targets.state == nil, targets.all.selector.isGiven, try await cancelSelected(connection)
-        {
-            return
+        if targets.state == nil, targets.all.selector.isGiven {
+            return try await cancelSelected(connection)
         }
         let tasks = try await targets.tasks(connection)
         var rest = tasks
@@ -59,16 +58,14 @@ struct CancelCommand: AsyncParsableCommand {
                 + children.joined(separator: " "))
     }
 
-    /// Asks the node to cancel all selected tasks in one request; returns `false` if the node is
-    /// too old for that.
-    private func cancelSelected(_ connection: Connection) async throws -> Bool {
+    /// Asks the node to cancel all selected tasks in one request.
+    private func cancelSelected(_ connection: Connection) async throws {
         let selector = targets.all.selector
         let request = CancelRequest(
             names: selector.name, labels: selector.label,
             submitter: try await selector.owner.name(on: connection))
         let count = try await connection.cancel(all: request)
         guard count != 0 else { throw selector.absence(in: RunState.open) }
-        return count != nil
     }
 }
 

@@ -24,7 +24,7 @@ struct JobFilter {
     /// Reads the options that `squeue`, `sacct` and `scancel` spell alike.
     init(_ arguments: SlurmArguments, _ connection: Connection) async throws {
         users = try await Self.submitters(for: arguments.list("user"), connection)
-        if arguments.has("me") { users = [try await connection.access().name ?? ""] }
+        if arguments.has("me") { users = [try await connection.access().name] }
         names = arguments.list("name", "jobname")
         partitions = arguments.list("partition")
         accounts = arguments.list("account", "accounts")
@@ -40,7 +40,7 @@ struct JobFilter {
     {
         let local = [Variables.own["USER"], getuid() == 0 ? "root" : nil]
         guard let user = users.first(where: local.contains),
-            let own = try await connection.access().name, !users.contains(own)
+            case let own = try await connection.access().name, !users.contains(own)
         else { return users }
         guard access(TaskClient.socketFolder, F_OK) != 0 else {
             return users.map { $0 == user ? own : $0 }

@@ -111,7 +111,7 @@ struct Sacct: SlurmProgram {
         filter.since = since
         if filter.ids.isEmpty, filter.users.isEmpty, !arguments.has("allusers") {
             let access = try await connection.access()
-            if access.role != .admin, let name = access.name { filter.users = [name] }
+            if access.role != .admin { filter.users = [access.name] }
         }
         let list = try await JobList(fetchingFrom: connection)
         // Numbered steps are not recorded, and Snakemake asks for each until one is missing.

@@ -29,7 +29,7 @@ struct JobSubmission {
         }
         if case .script(let script, _, _) = work, !folder.isShared, !arguments.has("wait") {
             try SharedFolderNeed(of: script, in: folder)?.refuse(
-                in: folder, shared: origin.access.sharedDirs ?? [],
+                in: folder, shared: origin.access.sharedDirs,
                 isOnNode: connection.isOnThisMachine)
         }
         plan = try JobPlan(arguments, work, name: arguments["job-name"] ?? name, from: origin)
@@ -87,11 +87,8 @@ struct JobSubmission {
         _ arguments: SlurmArguments, _ tool: SlurmTool, _ connection: Connection
     ) async throws -> JobPlan.Origin {
         let access = try await connection.access()
-        guard let folders = access.sharedDirs else {
-            throw ClientFailure(connection.upgradeAdvice(for: "run Slurm jobs"))
-        }
         // Use shared folders only if this machine is a node; elsewhere they may not be mounted.
-        let shared = connection.isOnThisMachine ? folders : []
+        let shared = connection.isOnThisMachine ? access.sharedDirs : []
         let mask = umask(0)
         umask(mask)
         var folder = try JobFolder(arguments["chdir"], shared: shared)

@@ -25,7 +25,7 @@ enum OutsideStep {
             throw ClientFailure(
                 "job \(name) takes no steps from outside; use: client exec \(task.id) COMMAND")
         }
-        let shared = try await connection.access().sharedDirs ?? []
+        let shared = try await connection.access().sharedDirs
         let isShared = task.spec?.files == nil
         let folder = try JobFolder(nil, shared: connection.isOnThisMachine ? shared : [])
         let own = JobEnvironment(

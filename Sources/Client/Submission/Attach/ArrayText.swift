@@ -56,10 +56,7 @@ package enum ArrayText {
         }
         if let places = array.failedOn {
             lines.append("failed on: \(places)")
-            // An older node names places even if no member has completed anywhere.
-            if task.spec?.gpus != nil || task.spec?.gpuMemory != nil,
-                array.counts["complete"] ?? 0 > 0
-            {
+            if task.spec?.gpus != nil || task.spec?.gpuMemory != nil {
                 lines.append(
                     "to take a faulty card out: client cluster up NODE --set exclude-gpu+=INDEX")
             }

@@ -29,7 +29,6 @@ struct PublishedPorts {
         } catch let error as InvalidInput {
             throw ClientFailure(run: "--publish: \(error.cause)")
         }
-        try await node.checkForwarding()
     }
 
     /// Prints the ports' URLs, and forwards the ports to a newly submitted task while `body` runs.

@@ -61,7 +61,7 @@ struct QueueHint {
 }
 
 extension TaskView {
-    /// Why the task waits, with a less detailed fallback for older nodes.
+    /// Why the task waits, with less detail if it comes from a list or an event.
     package var shownWait: WaitView? {
         if let waiting { return waiting }
         if let waitsFor { return WaitView(kind: "", reason: waitsFor) }

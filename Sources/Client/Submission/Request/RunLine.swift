@@ -148,8 +148,8 @@ package struct RunLine {
     /// Removes the values that a node filled into the spec, leaving those that the user set.
     private static func withoutImpliedValues(_ spec: SpecView) -> SpecView {
         var spec = spec
-        // Older nodes lack `unnamedLimits`: if CPUs, memory and PIDs are all default, assume the
-        // user set none.
+        // Tasks stored by 0.1.0 lack `unnamedLimits`: if CPUs, memory and PIDs are all default,
+        // assume the user set none.
         let areDefaults =
             (spec.cpus, spec.memory, spec.pids) == (defaults.cpus, defaults.memory, defaults.pids)
         let unnamed = spec.unnamedLimits ?? (areDefaults ? ["cpus", "memory", "pids"] : [])

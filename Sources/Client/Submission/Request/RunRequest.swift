@@ -65,7 +65,7 @@ package struct RunRequest {
         }
         _ = try Self.reading("--ack", ack, Quantities.ack)
         try Self.check(spec)
-        // An older node would refuse the key.
+        // A project's setting means nothing to a task without a checkpoint.
         if spec.checkpoint == nil { spec.checkpointOutputs = nil }
         spec.dependencies = parents.nonEmpty
         return spec
@@ -87,11 +87,6 @@ package struct RunRequest {
         Output.notice(advice)
         warnings(about: spec).forEach(Output.notice)
         try await connection.open()
-        if files.follows {
-            do { try await Follower.check(api) } catch let failure as ClientFailure {
-                throw ClientFailure(run: failure.message)
-            }
-        }
         var plan = try await RunPlan(
             spec, files, choosesVariables: !isJob, cluster: ClusterFacts(api))
         if !isJob, let answered = plan.askAboutHome(files) {
@@ -112,7 +107,7 @@ package struct RunRequest {
         let id = jobID ?? TaskID.new()
         var request = SubmitRequest(id: id, spec: plan.spec, ack: ack)
         request.spec.dependencies = spec.dependencies
-        if Architecture.current != .amd64 { request.spec.localArch = "\(Architecture.current)" }
+        request.spec.localArch = "\(Architecture.current)"
         if !isJob, spec.files != nil || entries != nil || plan.uploads.fallbackProgram != nil {
             request.spec.localFolder = LocalPath(".").resolved
             let words =

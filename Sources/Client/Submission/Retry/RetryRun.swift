@@ -81,7 +81,6 @@ package struct RetryRun {
 
     private mutating func submit(_ task: TaskView, isNamed: Bool) async throws -> String {
         let id = TaskID.new()
-        // Send `fresh` only for a task with checkpoints: older nodes lack the field.
         let dropsCheckpoints = isNamed && isFresh && task.spec?.checkpoint != nil
         var request = RetryRequest(
             id: id, ack: ack, fresh: dropsCheckpoints ? true : nil, from: isNamed ? from : nil)

@@ -128,7 +128,6 @@ package struct TaskCopy {
         guard follows, !task.isTerminal, task.spec?.files != nil else {
             return try await copy(task, to: place)
         }
-        try await Follower.check(api)
         try await Follower(path, of: task, takesEnded: true, into: &place, api).followUntilSignal()
         var waiter = TaskWaiter(of: [task], api.connection)
         let ended = try await api.connection.task(try await waiter.end(of: task.id).id)

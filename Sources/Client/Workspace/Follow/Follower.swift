@@ -1,4 +1,4 @@
-package import APIClient
+import APIClient
 import Console
 import ControlAPI
 import Glibc
@@ -36,12 +36,6 @@ package struct Follower: Sendable {
             path.isEmpty ? .all(patterns: patterns) : .path(path), of: task,
             into: own,
             BlobAPI(api.connection.following([task])))
-    }
-
-    /// Throws if a node is too old to take the snapshots that `--follow` needs.
-    package static func check(_ api: BlobAPI) async throws {
-        guard let refusal = try await api.homeRefusal() else { return }
-        throw ClientFailure("--follow: \(refusal); upgrade the daemon on every node")
     }
 
     /// Downloads until the task ends or the call is canceled; returns only after all writes finish.

@@ -189,7 +189,7 @@ package struct LookupReport: Sendable {
         else { return nil }
         let finder = HomePathFinder(
             home: home, visible: VisiblePaths(in: project, for: spec, beside: nil, home: home.real),
-            taken: (spec.software?.folders.map(\.path) ?? []) + (access.sharedDirs ?? []))
+            taken: (spec.software?.folders.map(\.path) ?? []) + access.sharedDirs)
         return MissedPaths(
             Array(names), cause: "the task looked for", sent: spec.homePaths ?? [], finder)
     }

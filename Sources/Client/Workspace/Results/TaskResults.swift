@@ -45,7 +45,7 @@ struct TaskResults {
             let files = try await api.connection.inputs(of: task.id)
             parts = [ResultPart(writer: .task, files: files, isExcerpt: true, isInputs: true)]
         } else if let name = choice.checkpoint {
-            take(try task.checkpoint(named: name, api.connection))
+            take(try task.checkpoint(named: name))
         } else if choice.runPatterns == nil, task.spec?.files == nil, task.outputs?.files == nil {
             throw ClientFailure(
                 "task \(task.id) has no files: only a task that is run with --here, --upload or "
@@ -142,7 +142,7 @@ struct TaskResults {
         // An old attempt's checkpoint folder is stale: copy it only if the user names it.
         let path = try TreePath(choice.path)
         let stale = task.checkpointFolders.filter { !$0.contains(path) }
-        for (rank, outputs) in try task.outputs(ofAttempt: number, api.connection).enumerated()
+        for (rank, outputs) in try task.outputs(ofAttempt: number).enumerated()
         where choice.rank ?? rank == rank {
             var part = ResultPart(task.ranks == nil ? .task : .rank(rank), outputs)
             part.attempt = number

@@ -1,4 +1,3 @@
-package import APIClient
 package import Console
 package import ControlAPI
 import FileTrees
@@ -44,7 +43,7 @@ extension TaskView {
     }
 
     /// The checkpoint with the name given to `--from`.
-    package func checkpoint(named name: String, _ connection: Connection) throws(ClientFailure)
+    package func checkpoint(named name: String) throws(ClientFailure)
         -> CheckpointView
     {
         if let found = keptCheckpoints.first(where: { $0.name == name }) { return found }
@@ -56,9 +55,6 @@ extension TaskView {
                 "--from: each member of an array has its own checkpoints; name one, as in "
                     + "\(id)_INDEX")
         }
-        guard setAside != nil else {
-            throw ClientFailure(connection.upgradeAdvice(for: "choose a checkpoint"))
-        }
         let names = keptCheckpoints.compactMap(\.name).joined(separator: ", ")
         throw ClientFailure(
             "--from: task \(id) keeps no checkpoint \(Shell.quoted(name)); it has "
@@ -66,7 +62,7 @@ extension TaskView {
     }
 
     /// The outputs of the attempt that `--attempt` names, one entry per rank.
-    func outputs(ofAttempt number: Int, _ connection: Connection) throws(ClientFailure)
+    func outputs(ofAttempt number: Int) throws(ClientFailure)
         -> [OutputsView]
     {
         guard array == nil else {
@@ -83,6 +79,6 @@ extension TaskView {
                 "attempt \(number) of task \(id) has not ended; for its current files, omit --attempt"
             )
         }
-        throw ClientFailure(connection.upgradeAdvice(for: "copy the files of one attempt"))
+        throw ClientFailure("attempt \(number) of task \(id) has left no files")
     }
 }

@@ -79,7 +79,7 @@ final class BlobUploader: BlobSink, @unchecked Sendable {
             Task { await ask(about: batch) }
         }
         while requestCount < Self.requestsMax, !unsent.isEmpty {
-            var room = api.takesBatches ? Self.batchSizeBytesMax : 0
+            var room = Self.batchSizeBytesMax
             let fitting = unsent.prefix {
                 room -= BlobBatch.headerSizeBytes + $0.bytes.count
                 return room >= 0

@@ -133,7 +133,8 @@ package struct FileSubmission {
 
     private mutating func uploadEntries() async throws {
         guard let entries else { return }
-        try await api.checkSupport()
+        // Fail at once if no node is there; the upload would wait for one.
+        try await api.architectures()
         let tree = TreeView(try await TreeUpload.send(entries, ack: plain.ack, to: api))
         plain.spec.array?.entries = tree
         request.spec.array?.entries = tree
@@ -143,7 +144,7 @@ package struct FileSubmission {
         guard plain.spec.files != nil || plan.fallbackProgram != nil else { return }
         do {
             try await reporting(code: 125) {
-                let offered = try await api.checkSupport()
+                let offered = try await api.architectures()
                 let caches = caches()
                 let notices = UploadNotices(
                     for: plain.spec, beside: plan.software, in: plan.project)
@@ -225,21 +226,10 @@ package struct FileSubmission {
             paths.dropFirst(isMounted ? paths.count : 0).lazy.compactMap(notice.text).first)
     }
 
-    /// Submits the task, with live sync if the cluster supports it.
+    /// Submits the task, with live sync.
     package mutating func submitWithLiveSync() async throws -> SubmitReply {
         request.spec.desk = true
-        do {
-            return try await submit()
-        } catch let failure as ClientFailure
-            where [400, 409].contains(failure.refusal?.status) && plain.spec.delete != true
-        {
-            request.spec.desk = nil
-            let reply = try await submit()
-            Output.notice(
-                "files come back only when the task ends, and are lost if it moves, since "
-                    + "some nodes run a version before 0.4.0; upgrade the daemon on every node")
-            return reply
-        }
+        return try await submit()
     }
 
     /// Says why a task has failed, if that is a time limit that the user did not give, or a program

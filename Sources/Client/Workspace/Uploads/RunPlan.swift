@@ -16,7 +16,7 @@ package struct RunPlan {
     /// In a project, the exported variables that are sent or withheld.
     private(set) var variables: ExportedVariables?
     private var arguments: ArgumentPaths?
-    /// What a project's run uploads from the user's home; `nil` if the cluster is too old for that.
+    /// What a project's run uploads from the user's home; `nil` if `HOME` names no usable folder.
     private var home: HomePlan?
     private var offers: HomeOffers?
     /// The values of the variables that the user set, and those of `--grid`.
@@ -57,8 +57,7 @@ package struct RunPlan {
         let own = given.environment?.compactMap(\.keyAndValue).last { $0.key == "PYENV_VERSION" }
         if let own { shell[own.key] = own.value }
         values = Self.values(of: given, jobWords: files.jobWords, shell: variables)
-        let age = files.project == nil ? nil : try await cluster.homeRefusal()
-        let isAtHome = files.project != nil && age == nil
+        let isAtHome = files.project != nil
         if let words = files.jobWords {
             spec.command = words
         } else if files.here, !files.withoutEnv, !hasOwnRoot,
@@ -71,15 +70,14 @@ package struct RunPlan {
             files.with += [runner.task?.environment].compactMap { $0 }
         }
         var choice = try SoftwareChoice(files, for: spec, in: real, variables: shell, tool: tool)
-        if isAtHome, let project = files.project, let user = UserHome(shell) {
+        if let project = files.project, let user = UserHome(shell) {
             let words = ArgumentPaths.parts(of: spec.command) + values
             home = HomePlan(of: project, in: user, words: words + files.mentionedPaths)
             let warning = files.withoutEnv ? nil : home?.chooseModels(shell, for: given)
             notices += [warning].compactMap { $0 }
             choice.models = home?.models.parts(in: user) ?? []
         }
-        var software = try Self.software(for: choice, spec.command, isNamed: files.namesSoftware)
-        if !isAtHome { notices += try await Self.omit(&software, ifTooNewFor: cluster, files) }
+        let software = try Self.software(for: choice, spec.command, isNamed: files.namesSoftware)
         uploads = try UploadPlan(files, for: spec, beside: software, in: folder)
         uploads.omittedEnvironment = choice.omitted
         leftBehind = LeftBehind(
@@ -106,7 +104,7 @@ package struct RunPlan {
         (self.spec, self.notices) = (spec, notices + (software?.warnings ?? []) + uploads.notices)
         try await finish(
             files, given: given, shell, software, choosesVariables: choosesVariables,
-            hasPython: choice.python != nil, age: age, cluster)
+            hasPython: choice.python != nil, cluster)
         offers = offers(beside: choice, shell)
         if files.jobWords != nil {
             arguments?.isJob = true
@@ -143,11 +141,9 @@ package struct RunPlan {
     }
 
     /// Completes the plan with facts about the nodes.
-    ///
-    /// If the nodes' release is too old for home paths, `age` is the message that says so.
     private mutating func finish(
         _ files: FileOptions, given: SpecView, _ shell: [String: String], _ software: SoftwarePlan?,
-        choosesVariables: Bool, hasPython: Bool, age: String?, _ cluster: ClusterFacts
+        choosesVariables: Bool, hasPython: Bool, _ cluster: ClusterFacts
     ) async throws {
         if choosesVariables { await noteMissingGPU(software, cluster.nodes) }
         guard files.here, choosesVariables || files.project != nil else { return }
@@ -173,10 +169,10 @@ package struct RunPlan {
             } else if let path = files.homePaths.first {
                 throw ClientFailure(
                     run:
-                        "\(Shell.quoted(path)) cannot be part of the run, since \(age ?? "HOME names no usable folder")"
+                        "\(Shell.quoted(path)) cannot be part of the run, since HOME names no usable folder"
                 )
             }
-            settle(in: project, files, onNodes: onNodes, age: age)
+            settle(in: project, files, onNodes: onNodes)
             leftBehind.dataNotices = DataPaths.notices(for: spec, in: project)
             firstNotices += leftBehind.dataNotices
             // A job has its variables by Slurm's rules, except for the folders of its programs.
@@ -193,24 +189,22 @@ package struct RunPlan {
 
     /// Sets the spec's project path, home paths and cache, or warns of what the task will lack.
     private mutating func settle(
-        in project: Project, _ files: FileOptions, onNodes: [String], age: String?
+        in project: Project, _ files: FileOptions, onNodes: [String]
     ) {
-        if age == nil {
-            (spec.atHome, spec.homeLink) = (true, home?.home.link)
-            if let home, spec.image == nil, spec.rootfs == nil {
-                spec.localWatched = LookupMemo(of: project).watchedFolders(in: home.home)
-            }
-            spec.homePaths = home?.paths.all.map(\.name).nonEmpty
-            // With patterns, a renamed file would go here without its new name coming back.
-            if project.file.deletes, !files.noDelete, files.apart == nil, files.download.isEmpty {
-                spec.delete = true
-            }
-            let generation = HomeRecords()?.cacheGeneration(
-                of: project, isCleared: files.clearsCache)
-            if home != nil, !files.noCache { spec.cacheGeneration = generation ?? 0 }
+        (spec.atHome, spec.homeLink) = (true, home?.home.link)
+        if let home, spec.image == nil, spec.rootfs == nil {
+            spec.localWatched = LookupMemo(of: project).watchedFolders(in: home.home)
         }
+        spec.homePaths = home?.paths.all.map(\.name).nonEmpty
+        // With patterns, a renamed file would go here without its new name coming back.
+        if project.file.deletes, !files.noDelete, files.apart == nil, files.download.isEmpty {
+            spec.delete = true
+        }
+        let generation = HomeRecords()?.cacheGeneration(
+            of: project, isCleared: files.clearsCache)
+        if home != nil, !files.noCache { spec.cacheGeneration = generation ?? 0 }
         guard project.top != TaskFiles.directory,
-            let obstacle = obstacle(toPathOf: project, onNodes: onNodes, age: age)
+            let obstacle = obstacle(toPathOf: project, onNodes: onNodes)
         else { return }
         firstNotices = [
             "the task runs in \(TaskFiles.directory) and not in \(project.top), since \(obstacle)"
@@ -220,8 +214,7 @@ package struct RunPlan {
     /// Why the task cannot run at the project's own path; `nil` if it can.
     ///
     /// As one chain of `??`, these rules take over a minute to type-check.
-    private func obstacle(toPathOf project: Project, onNodes: [String], age: String?) -> String? {
-        if let age { return "\(age); it also has an empty home, and no lasting cache" }
+    private func obstacle(toPathOf project: Project, onNodes: [String]) -> String? {
         guard SoftwareLayout(project: project.top).linksProject else {
             return "a container needs that path for itself"
         }
@@ -236,21 +229,6 @@ package struct RunPlan {
         return onNodes.first(where: project.top.lies).map {
             "the nodes' own \($0) covers that path"
         }
-    }
-
-    /// If the cluster is too old for installed folders, omits them, or fails if the user asked for them.
-    private static func omit(
-        _ software: inout SoftwarePlan?, ifTooNewFor cluster: ClusterFacts, _ files: FileOptions
-    ) async throws -> [String] {
-        guard let first = software?.folders.first, let refusal = try await cluster.softwareRefusal()
-        else { return [] }
-        guard !files.namesSoftware else {
-            var failure = ClientFailure(refusal, code: 125)
-            failure.consequence = "no task was submitted"
-            throw failure
-        }
-        software = nil
-        return ["the environment \(first.path) is not sent: \(refusal)"]
     }
 
     /// A job has all exported variables, of which only those count that its script uses.
@@ -312,8 +290,8 @@ package struct RunPlan {
             variables?.notices(in: $0, isMentioned: isMentioned)
         }
         let outside = arguments?.lines ?? []
-        // Show each notice once per project, or on every run if some paths are not sent because the
-        // cluster's release is too old.
+        // Show each notice once per project, or on every run if some paths are not sent for lack of a
+        // home.
         let first = firstNotices.filter {
             home == nil && !outside.isEmpty
                 || !Memo.advice.add([uploads.project?.key(for: $0) ?? $0]).isEmpty
@@ -403,23 +381,17 @@ package struct RunPlan {
     }
 }
 
-/// The lazy queries that a `RunPlan` makes about the cluster; most runs need only `homeRefusal`.
+/// The lazy queries that a `RunPlan` makes about the cluster; most runs need none.
 package struct ClusterFacts {
-    /// Why the cluster cannot run a task at its project's local path and give it a home folder;
-    /// `nil` if the cluster can.
-    var homeRefusal: () async throws -> String? = { nil }
-    /// Why the cluster cannot mount installed folders.
-    var softwareRefusal: () async throws -> String? = { nil }
     var nodes: () async -> [NodeView] = { [] }
     /// The folders that all nodes have.
     var sharedFolders: () async -> [String] = { [] }
 
-    /// Creates facts that assume an up-to-date cluster, without contacting a node.
+    /// Creates facts of an empty cluster, without contacting a node.
     package init() {}
 
     /// Creates cluster facts that are fetched from a node on demand.
     package init(_ api: BlobAPI) {
-        (homeRefusal, softwareRefusal) = (api.homeRefusal, api.softwareRefusal)
         nodes = { (try? await api.connection.nodes()) ?? [] }
         sharedFolders = { (try? await api.connection.access().sharedDirs) ?? [] }
     }
