@@ -73,6 +73,16 @@ extension Node {
         return member.state == .alive && Eligibility.mayRun(record.spec, on: member.metadata)
     }
 
+    /// Whether this node sees `peer` as a member that could run a task, even if it is drained or down.
+    package func counts(on peer: NodeID, toRun task: TaskID) -> Bool {
+        guard let member = membership.member(peer), let record = table.record(task) else {
+            return false
+        }
+        return ![.left, .evicted].contains(member.state)
+            && Eligibility.couldRun(record.spec, on: member.metadata)
+            && membership.members.count { $0.name == member.name && $0.state != .evicted } == 1
+    }
+
     /// The claims that the stealer has chosen and the lock has yet to answer; none if a claim may
     /// preempt.
     ///

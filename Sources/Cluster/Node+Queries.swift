@@ -74,6 +74,11 @@ extension Node {
     /// How many statuses are made in one turn of the node, which does nothing else meanwhile.
     package static let listedMax = TaskListing.workMax / TaskListing.statusWork
 
+    /// Whether the node has yet to get its peers' tasks, since it has only just joined or started.
+    package func isTableIncomplete(at now: Instant) -> Bool {
+        clusterID == nil || replica.isIncomplete(at: now)
+    }
+
     /// A task's status; `nil` if this node does not know it.
     package func task(_ id: TaskID) -> TaskStatus? {
         guard let record = table.record(id), record.kind.hasState else { return nil }

@@ -339,6 +339,7 @@ package struct Node: Sendable {
         // Replay the lock's key-ring changes, in case the node crashed before saving them all.
         for change in lock.ringChanges { gossip(.changeRing(change)) }
         shareMembers()
+        table(.started(sponsor: nil))
         requireSession()
     }
 }

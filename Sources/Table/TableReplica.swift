@@ -50,6 +50,7 @@ package struct TableReplica: Sendable {
         route(event, at: now)
         while budget.left > 0, let cost = work(atMost: budget.left) { budget.spend(cost, at: now) }
         table.noteFolds()
+        repair.first.review(table, isTransferring: repair.catchUp.supplier != nil, io)
         if unsharedCount > 0 { secureUnsavedTasks() }
         if isHandingOver { table.writes.next.isUrgent = true }
         let isFinal = if case .flush = event { true } else { false }
@@ -75,6 +76,9 @@ package struct TableReplica: Sendable {
 
     /// Whether any peer is reachable.
     package var hasPeers: Bool { !io.peers.isEmpty }
+
+    /// Whether the node has just joined or started, and may lack tasks that its peers had by then.
+    package func isIncomplete(at now: Instant) -> Bool { repair.first.isUnderWay(at: now) }
 
     /// Whether the node is leaving, and checking that peers have its tasks.
     package var isHandingOver: Bool { handover != nil }
@@ -134,6 +138,7 @@ package struct TableReplica: Sendable {
             if isHandingOver, !io.peers.allSatisfy(present.contains) { route(.handOver, at: now) }
             io.peers = peers.sorted()
             repair.keep(present)
+        case .started(let sponsor): repair.first.begin(sponsor: sponsor, table, &io)
         case .handOver:
             handover = TableHandover(table, hasPeers: hasPeers)
             repair.startOver(at: now)
@@ -145,6 +150,7 @@ package struct TableReplica: Sendable {
             budget.deadlineReached(at: now)
             if repair.due <= now {
                 repair.beginRound(table, &handover, &io)
+                repair.first.ask(table, &io)
                 table.writes.retryRefused()
                 isCollecting = true
                 table.keepRunningTime(at: now)
@@ -199,6 +205,7 @@ package struct TableReplica: Sendable {
             table.writes.next.acks.append((sender, ack))
         case .records(let voids, let reached, let isMore):
             let hasNews = table.learnVoids(voids, &io) || taken.isAnyNews
+            if hasNews, isMore { repair.first.progressed(at: io.now) }
             guard
                 repair.catchUp.took(
                     from: sender, reached: reached, hasNews: hasNews, isMore: isMore, io)

@@ -44,6 +44,8 @@ package enum TableEvent: Sendable {
     case compared([UInt8], with: NodeID, isAnswer: Bool)
     /// The currently reachable peers.
     case peers([NodeID])
+    /// The node has started, or has joined through `sponsor`: find out what its table lacks.
+    case started(sponsor: NodeID?)
     /// The node is leaving: check that peers have all unfinished tasks.
     case handOver
     /// The node has aborted its leave.

@@ -62,7 +62,7 @@ import Testing
         for index in 0..<3 {
             let wait = try #require(try wait(at: index, in: cluster))
             #expect(wait.kind == .noEligibleNode)
-            #expect(wait.reason.contains("node0, like 2 more, does not have \(Self.python)"))
+            #expect(wait.reason.contains("no node has \(Self.python)"))
             #expect(wait.remedy?.contains("uv venv --managed-python -p 3.11 ") == true)
         }
         #expect(cluster.machines.allSatisfy { $0.commands.isEmpty })
@@ -130,7 +130,7 @@ import Testing
         let count = metadata.report?.missingFiles.count ?? 0
         #expect(
             metadata.isWithinBounds && (count == NodeReport.missingFilesMax) == (labelSize == 0))
-        #expect(try wait(at: 0, in: cluster)?.reason.contains("like 1 more") == true)
+        #expect(try wait(at: 0, in: cluster)?.reason.contains("no node has /usr/z") == true)
     }
 
     @Test func `checks stay bounded while the driver does not answer`() throws {

@@ -124,7 +124,7 @@ struct TestAPI: Sendable {
     ) async throws {
         guard var socket = try UserSocket(group: "\(getgid())", path: path, takesTasks: false)
         else { return }
-        socket.nodeAdmins = [try await UserDatabase.name(ofUser: getuid())]
+        socket.nodeAdmins = [try UserDatabase.name(ofUser: getuid()) ?? "\(getuid())"]
         let (openings, opened) = AsyncStream<Void>.makeStream()
         group.addTask { [socket] in
             defer { opened.finish() }

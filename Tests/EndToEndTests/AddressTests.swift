@@ -5,12 +5,13 @@ import Testing
 /// Machines with several networks, of which one is the cluster's.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct AddressTests {
-    @Test func `a node that starts again stays at the address by which it has joined`()
+    @Test func `a node stays at the address by which it has joined, until that is gone`()
         async throws
     {
         let network = try await TestNetwork.make(of: 2)
         do {
             try await network.addUplink(to: 1)
+            try await network.allowNonlocalBind(on: 1)
             let addresses = [network.address(of: 0), "0.0.0.0:7946"]
             try await TestCluster.run(of: 2, network: network, addresses: addresses) { cluster in
                 try await check(cluster, network)
@@ -50,6 +51,13 @@ struct AddressTests {
         try await expectSame("there is no default route")
         try await eventually("the others reach it") {
             try await cluster.aliveCount(seenBy: cluster.nodes[0]) == 2
+        }
+
+        try await network.replaceInterface(of: 1, host: "10.99.0.77")
+        try await eventually("the others reach it at its new address") {
+            try await cluster.members(seenBy: cluster.nodes[0]).contains {
+                $0.address == "10.99.0.77:7946" && $0.state == "alive"
+            }
         }
     }
 }

@@ -100,7 +100,7 @@ struct GPUTests {
             let counted = try await node.client(["run", "--resource", "licence=1"] + list)
             #expect(counted.output == "/dev/gpu* 0\n")
             let tooMany = try await submit("--gpus", "3")
-            #expect(tooMany.warning.contains("has only 2 of the resource gpu"))
+            #expect(tooMany.warning.contains("no node has 3 GPUs (the most is 2)"))
             let unknown = try await submit("--resource", "fpga=1").id
             #expect(try await node.client("why", unknown).output.contains("the resource fpga"))
             #expect(try await node.client("cancel", holder).code == 0)

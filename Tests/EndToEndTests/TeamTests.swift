@@ -75,6 +75,33 @@ struct TeamTests {
         #expect(!sockets.contains { FileManager.default.fileExists(atPath: $0) })
     }
 
+    @Test func `a node that starts during an outage of LDAP knows its users and their new tasks`()
+        async throws
+    {
+        let group = "\(UInt32.random(in: 200_000_000..<300_000_000))"
+        let sockets = (0..<2).map { "/tmp/magpie-users-\(group)-\($0).sock" }
+        let options = sockets.map { ["--no-tasks", "--user-group", group, "--user-socket", $0] }
+        let ada = Member(groups: ["--regid", group, "--clear-groups"], socket: sockets[1])
+        let passwd = URL(fileURLWithPath: "/tmp/magpie-passwd-\(group)")
+        try Data("ada:x:\(ada.id):\(group)::/:/bin/sh\n".utf8).write(to: passwd)
+        defer { unlink(passwd.path) }
+        let entrance = [
+            "/usr/bin/unshare", "--mount", "/bin/sh", "-c",
+            #"mount --bind "$0" /etc/passwd && exec "$@""#, passwd.path,
+        ]
+        try await TestCluster.run(
+            of: 2, ownOptions: [0: options[0], 1: options[1]], entrance: entrance
+        ) { cluster in
+            try await ada.output("client list")
+            await cluster.nodes[1].stop()
+            let id = try await ada.output(
+                "MAGPIE_NODE=unix:\(sockets[0]) client run -d --ack 1 true")
+            try Data().write(to: passwd)
+            try await cluster.nodes[1].start(["start"])
+            try await ada.output("client cancel \(id)")
+        }
+    }
+
     private func checkPrivacy(_ alice: Member, _ bob: Member, _ cluster: TestCluster) async throws {
         let home = "\(cluster.shared.path)/alice"
         try await alice.output(

@@ -72,6 +72,24 @@ struct TestNetwork: Sendable {
             "dev", "eth")
     }
 
+    /// Lets a node bind addresses that it lacks, as machines with keepalived do.
+    func allowNonlocalBind(on index: Int) async throws {
+        try await ip(
+            "netns", "exec", space(of: index), "/bin/sh", "-c",
+            "echo 1 >/proc/sys/net/ipv4/ip_nonlocal_bind")
+    }
+
+    /// Switches off a node's interface, which keeps its address, and gives it another with `host`.
+    func replaceInterface(of index: Int, host: String) async throws {
+        let (space, port) = (space(of: index), "new\(index + 1)")
+        try await ip("-n", space, "link", "set", "eth", "down")
+        try await ip(
+            "-n", space, "link", "add", "new", "type", "veth", "peer", "name", port, "netns", hub)
+        try await ip("-n", hub, "link", "set", port, "master", "bridge", "up")
+        try await ip("-n", space, "addr", "add", "\(host)/24", "dev", "new")
+        try await ip("-n", space, "link", "set", "new", "up")
+    }
+
     func remove() async {
         for index in 0..<count { try? await ip("netns", "delete", space(of: index)) }
         try? await ip("netns", "delete", hub)

@@ -43,7 +43,7 @@ struct WaitReasonTests {
                     Self.agree(
                         "label", "--constraint a=b", on: "no node has this label", "--label a=b"),
                     Self.agree(
-                        "size", "--cpus 99", on: "was started with --no-tasks", "is too small"),
+                        "size", "--cpus 99", on: "no available node has 99 cores", "request less"),
                     Self.agree("room", "--cpus 1", on: "no node has room", "add a node"),
                     Self.agree("parent", "--after busy", on: "waits for task .* to succeed"),
                     Self.agree("later", "--at +1h", on: "waits until", "about 59 min"),

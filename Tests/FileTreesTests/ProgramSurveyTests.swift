@@ -1,5 +1,6 @@
 import FileTrees
 import Model
+import TestSupport
 import Testing
 
 /// Which architecture the programs of an upload have.
@@ -32,6 +33,32 @@ import Testing
         #expect(
             (named == nil ? survey.typicalProgram : survey.namedProgram)?.architecture == expected)
         #expect(named != nil || survey.namedProgram == nil)
+    }
+
+    @Test(
+        .needs("python3"),
+        arguments: [
+            ("six-1.16.0-py2.py3-none-any.whl", "six.py", true),
+            ("ruff-0.6.0-py3-none-manylinux_2_17_x86_64.manylinux2014_x86_64.whl", "ruff", false),
+            ("tool.jar", "META-INF/MANIFEST.MF org/zip/ org/zip/Linux.class", true),
+            ("tool.jar", "Main.class native/libgkl.so.1", false),
+            ("tool.jar", "Main.class Linux-x86_64/ffmpeg", false),
+            ("tool.war", "WEB-INF/lib/inner.jar", false), ("damaged.jar", "", false),
+            ("tool.jar.sha1", "", true), ("tool.egg", "tool.py", false),
+        ])
+    func `a package holds a task back unless it is known to be pure`(
+        name: String, members: String, isPure: Bool
+    ) throws {
+        let scratch = try Scratch()
+        let zip = """
+            import sys, zipfile
+            with zipfile.ZipFile(sys.argv[1], "w") as file:
+                for member in sys.argv[2:]: file.writestr(member, "")
+            """
+        try scratch.shell(
+            members.isEmpty ? "seq 99 >\(name)" : "python3 -c '\(zip)' \(name) \(members)")
+        let survey = try ProgramSurvey(of: [PackSource(path: scratch.path)], names: [])
+        #expect(survey.isPortable(from: .amd64, to: .arm64) == isPure)
     }
 
     private func object(_ machine: UInt8) -> [UInt8] {

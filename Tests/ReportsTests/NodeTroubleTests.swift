@@ -127,7 +127,7 @@ import Testing
             let wait = try cluster.node(index) {
                 $0.waits(at: cluster.now).wait(of: FileCluster.task(1))
             }
-            #expect(wait?.reason.contains("node0, like 2 more, can't write") == true)
+            #expect(wait?.reason.contains("each of node0, node1 and node2 can't write") == true)
         }
     }
 

@@ -16,6 +16,8 @@ import Testing
 @Suite struct ObstacleTests {
     struct Row: Sendable, CustomTestStringConvertible {
         let reason: String
+        /// The whole wait reason, if it has other words than each node's `reason`.
+        var summary: String?
         let remedy: String
         let ask: @Sendable (inout TaskSpec) -> Void
         var deny: @Sendable (inout NodeConfiguration) -> Void = { _ in }
@@ -74,16 +76,19 @@ import Testing
             }, deny: { $0.architecture = "aarch64" }, allow: { $0.architecture = "x86_64" }),
         Row(
             reason: "it offers 4G of memory, and the task requests 64G",
+            summary: "no node has 64G of memory (the most is 4G)",
             remedy: "request less with --memory", ask: { $0.resources.memoryBytes = 64 << 30 },
             deny: { $0.capacity.memoryBytes = 4 << 30 },
             allow: { $0.capacity.memoryBytes = 128 << 30 }),
         Row(
-            reason: "it offers 4G of memory, and the task requests 1M more", remedy: "--memory",
+            reason: "it offers 4G of memory, and the task requests 1M more",
+            summary: "no node has 4G of memory (the most is 1M less)", remedy: "--memory",
             ask: { $0.resources.memoryBytes = 4 << 30 },
             deny: { $0.capacity.memoryBytes = 4_095 << 20 },
             allow: { $0.capacity.memoryBytes = 8 << 30 }),
         Row(
             reason: "it offers 1 core, and the task requests 2.5",
+            summary: "no node has 2.5 cores (the most is 1)",
             remedy: "request less with --cpus", ask: { $0.resources.cpuMillis = 2_500 },
             allow: { $0.capacity.cpuMillis = 4_000 }),
         Row(
@@ -110,7 +115,20 @@ import Testing
             )
         }
         let reason = ObstacleSummary(nodes).reason
-        #expect(reason.hasPrefix("n3, like 1 more, is too small: it offers 32G of memory"))
+        #expect(reason.hasPrefix("each of n3 and n4 is too small: it offers 32G of memory"))
+        #expect(ObstacleSummary(nodes).commonLack == "has 64G of memory (the most is 32G)")
+    }
+
+    @Test func `a resource that no node has is named in a few words`() throws {
+        let cluster = try FileCluster(3)
+        var spec = FileCluster.plain()
+        spec.resources.counts[ResourceCounts.gpu] = 2
+        cluster.submit(1, spec)
+        #expect(try wait(at: 0, in: cluster).reason == "no node has a GPU")
+        #expect(try wait(at: 0, in: cluster).remedy?.hasPrefix("add a node with 2 GPUs;") == true)
+        cluster.stop(2)
+        cluster.run(for: .seconds(30))
+        #expect(try wait(at: 0, in: cluster).reason == "no available node has a GPU")
     }
 
     @Test func `a full node says what is left, and what the task needs`() throws {
@@ -152,7 +170,8 @@ import Testing
         cluster.submit(1, spec)
         for index in 0..<2 {
             let wait = try wait(at: index, in: cluster)
-            #expect(wait.kind == .noEligibleNode && wait.reason.contains(row.reason), "\(wait)")
+            #expect(wait.kind == .noEligibleNode, "\(wait)")
+            #expect(wait.reason.contains(row.summary ?? row.reason), "\(wait)")
             #expect(wait.remedy?.contains(row.remedy) == true, "\(wait)")
             #expect(try verdicts(at: index, in: cluster).allSatisfy { $0.contains(row.reason) })
         }

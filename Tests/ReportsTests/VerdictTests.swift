@@ -133,11 +133,11 @@ import Testing
             words: "no node has this label: at=there"),
         Wish(
             name: "too much", ask: { $0.resources.cpuMillis = 100_000 },
-            words: ", like 1 more, is too small: it offers "),
+            words: "no node has 100 cores (the most is "),
         Wish(
             name: "a volume",
             ask: { $0.volumes = [VolumeMount(source: "/v", target: "/v", isReadOnly: false)] },
-            words: ", like 1 more, does not allow the volume /v"),
+            words: "no node allows the volume /v"),
     ])
     func `a task that no node can run is accepted, and the obstacle is reported`(row: Wish) throws {
         var pair = try JoiningPair.working()

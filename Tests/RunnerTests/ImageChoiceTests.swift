@@ -41,6 +41,23 @@ import Testing
         #expect(chosen == best.flatMap(offered.firstIndex).map { index.entries[$0 + 1] })
     }
 
+    @Test(
+        arguments: [
+            (["v8.2"], "v8.2"), (["v9", "v8.2"], "v8.2"), (["v8.2", "v8"], "v8"),
+            (["v9.2", "v9.0"], "v9.0"), (["v7"], nil),
+        ] as [([String], String?)])
+    func `the lowest version of arm64 is chosen, through any node`(offered: [String], best: String?)
+        throws
+    {
+        let bench = try ImageBench()
+        let images = offered.map { ($0, Self.platform($0, "arm64")) }
+        let layout = try bench.layout(
+            "layout", images: [("other", Self.platform("", "s390x"))] + images)
+        let index = try ImageIndex(Files.read("\(layout)/index.json") ?? [], limits: ImageLimits())
+        let chosen = try? index.choose(tag: "latest", for: Platform([.arm64]))
+        #expect(chosen == best.flatMap(offered.firstIndex).map { index.entries[$0 + 1] })
+    }
+
     @Test func `a processor's flags give its variants`() {
         let second = "flags\t\t: fpu cx16 lahf_lm popcnt sse4_1 sse4_2 ssse3"
         #expect(Platform.variants(in: "model : x\n\(second) avx2\n") == ["v2"])

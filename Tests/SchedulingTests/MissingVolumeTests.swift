@@ -2,6 +2,7 @@ import Gossip
 import Model
 import Testing
 
+@testable import Administration
 @testable import Cluster
 @testable import ClusterHarness
 @testable import Content
@@ -92,6 +93,101 @@ import Testing
         cluster.submit(5, spec())
         cluster.pass(3)
         #expect(cluster.starts.map(\.node) == [1])
+    }
+
+    enum Absence: CaseIterable {
+        case drained, down, unmounted
+
+        var words: String {
+            switch self {
+            case .drained: "is drained"
+            case .down: "is dead"
+            case .unmounted: "has not mounted /data"
+            }
+        }
+    }
+
+    /// Four nodes, of which node 0 runs no tasks, and node 3 has the folder but is out of service.
+    private func cluster(withOwner absence: Absence) throws -> FileCluster {
+        let cluster = try FileCluster(4) { index, configuration in
+            (configuration.volumesAllowed, configuration.takesTasks) = (["/data"], index > 0)
+            if index == 4 { configuration.name = "node3" }
+        }
+        for index in 1...2 { cluster[index].missingVolumes = ["/data/scans"] }
+        switch absence {
+        case .drained: cluster.drain(3)
+        case .down: cluster.stop(3)
+        case .unmounted: cluster.tell(3, .faultsChanged([MachineFault(.unmounted, "/data")]))
+        }
+        cluster.pass(20)
+        return cluster
+    }
+
+    @Test(arguments: Absence.allCases, [nil, 2] as [UInt32?])
+    func `tasks wait for the node with the folder while it is out of service, and say so`(
+        absence: Absence, members: UInt32?
+    ) throws {
+        let cluster = try cluster(withOwner: absence)
+        for number in 1...2 as ClosedRange<UInt64> {
+            cluster.submit(number, spec(members: members))
+            cluster.pass(10)
+        }
+        #expect(creationCounts(cluster) == [0, 1, 1, 0])
+        for index in 0...2 {
+            for task in [1, 2].map(FileCluster.task) {
+                let wait = try cluster.node(index) { $0.waits(at: cluster.now).wait(of: task) }
+                #expect(wait?.reason.contains("waits for node3, which \(absence.words)") == true)
+            }
+        }
+        cluster.pass(70)
+        #expect(creationCounts(cluster) == [0, 2, 2, 0])
+        switch absence {
+        case .drained: cluster.drain(3, .resume)
+        case .down: try cluster.start(3)
+        case .unmounted: cluster.tell(3, .faultsChanged([]))
+        }
+        for count in 1...2 * Int(members ?? 1) {
+            cluster.pass(20) { cluster.starts.count == count }
+            try #require(cluster.starts.map(\.node) == Array(repeating: 3, count: count))
+            try cluster.finish(cluster.starts[count - 1].id.task)
+        }
+        cluster.pass(5)
+        #expect(cluster.state(1) == .complete && cluster.state(2) == .complete)
+    }
+
+    enum Departure: CaseIterable { case leaves, isEvicted, isReinstalled }
+
+    @Test(arguments: Departure.allCases)
+    func `a task fails once the node that it waits for is gone for good`(departure: Departure)
+        throws
+    {
+        let cluster = try cluster(withOwner: departure == .leaves ? .drained : .down)
+        cluster.submit(1, spec())
+        cluster.pass(10)
+        try #require(cluster.state(1) == .queued)
+        switch departure {
+        case .leaves: _ = cluster.reply(3, .leave)
+        case .isEvicted:
+            let key = NodeKey(seed: Array(repeating: 4, count: 32))
+            _ = cluster.reply(0, .evict(key.id, isCascading: false))
+        case .isReinstalled:
+            try cluster.add()
+            cluster[4].missingVolumes = ["/data/scans"]
+        }
+        cluster.pass(60) { cluster.state(1) == .failed }
+        #expect(cluster.state(1) == .failed && cluster.starts.isEmpty)
+    }
+
+    @Test func `a task whose root folder is missing waits too`() throws {
+        let cluster = try cluster(withOwner: .drained)
+        var spec = spec()
+        (spec.volumes, spec.rootfs) = ([], .directory("/data/scans"))
+        cluster.submit(1, spec)
+        cluster.pass(10)
+        #expect(cluster.state(1) == .queued && creationCounts(cluster) == [0, 1, 1, 0])
+        cluster.drain(3, .resume)
+        cluster.pass(10)
+        #expect(cluster.starts.map(\.node) == [3])
     }
 
     @Test func `a node tries an array only once`() throws {

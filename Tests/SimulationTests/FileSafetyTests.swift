@@ -200,6 +200,10 @@ import Testing
             paths: [.softwareRun, .systemFileMissed, .dataAwaited]
         ) { $0.softwareChance = 1 },
         Exercise(
+            testDescription: "one node has a volume", faults: [.reboot, .partition],
+            paths: [.volumeAwaited, .tableAwaited]
+        ) { ($0.hasBadMachines, $0.drainChance, $0.arrayShare) = (true, 1, 0.2) },
+        Exercise(
             testDescription: "users put data sets", faults: [.partition], seconds: 30,
             paths: [.dataPut, .dataUsed, .dataDisplaced, .dataCopyDropped]
         ) { ($0.dataChance, $0.isBudgetTight) = (1, true) },

@@ -30,7 +30,7 @@ struct MachineWorkload {
     var random: SeededGenerator
     /// The array whose members fail at once on the first machine, and on any machine's first GPU.
     var sweep: TaskID?
-    /// The tasks that may fail, since a node without `rareFolder` saw no peer that could run them.
+    /// The tasks that may fail, since a node without `rareFolder` knew no peer that could ever run them.
     var strandedTasks: Set<TaskID> = []
     private var daemons: [Int: Daemon] = [:]
 
@@ -140,10 +140,18 @@ extension World {
             && machine !== duplicateNode
     }
 
+    /// Whether a task needs the folder of a machine that is absent, or may wait for an absent one.
+    func awaitsFolder(_ job: Job) -> Bool {
+        let holder = machines.count - 1
+        return job.spec.volumes.first?.source == MachineWorkload.rareFolder
+            && (absentees.contains(holder) || software.foreigner == holder)
+    }
+
     /// The event that the daemon gets for one of the runtime's.
     ///
     /// A missing folder becomes the runner's failure. The checker accepts that as the task's
-    /// outcome only if the node may not have seen that the last machine could run the task.
+    /// outcome only if the node may not have seen that the last machine could run the task,
+    /// now or after its drain, fault or outage.
     func reported(_ event: ContainerEvent, of id: ContainerID, on machine: Machine)
         -> ContainerEvent
     {
@@ -151,9 +159,11 @@ extension World {
             return event
         }
         if machine.frozenUntil > now
-            || machine.node?.ask({ $0.expects(holder, toRun: id.task) }) == false
+            || machine.node?.ask({ $0.counts(on: holder, toRun: id.task) }) == false
         {
             lab.strandedTasks.insert(id.task)
+        } else if machine.node?.ask({ $0.expects(holder, toRun: id.task) }) == false {
+            count(.volumeAwaited)
         }
         if lab[machine].lacking[id.task] == nil {
             lab[machine].lacking[id.task] = (id.token, false)

@@ -43,6 +43,10 @@ package enum FileActivity: String, Sendable, CaseIterable {
     /// A task's first claim was granted to a node that lacked the task's data, and the simulator
     /// checked that the node had waited long enough.
     case dataAwaited
+    /// A node lacked a task's volume while the node that has it was drained, faulty or down.
+    case volumeAwaited
+    /// A daemon that had just started was checked for the tasks that its peers had.
+    case tableAwaited
     /// A node acknowledged a version of a data set.
     case dataPut
     /// A container was created with a data set.

@@ -40,6 +40,8 @@ final class Machine {
     var instance: UInt64 = 0
     /// When the machine's daemon last started.
     var startedAt: Int64 = 0
+    /// The tasks that the daemon must have before it answers clients.
+    var owedTasks: [TaskID] = []
     /// How often the machine itself was started.
     var boots: UInt64 = 1
     /// Until when the daemon is frozen.

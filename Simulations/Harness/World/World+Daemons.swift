@@ -25,6 +25,7 @@ extension World {
         machine.isKeyNew = false
         machine.instance += 1
         machine.startedAt = now
+        noteOwedTasks(of: machine)
         machine.spinCount = 0
         machine.committedSeen = FencingToken(generation: 0, index: 0)
         trace.note(

@@ -97,7 +97,9 @@ extension World {
         guard !absentees.isEmpty else { return false }
         // Excuse a task with `--on-partition wait`, which may be stuck on an absent node. The final
         // `return` excuses an unacknowledged task if its client retries only on an absent node.
-        if job.spec.onPartition == .wait || awaitsForeigner(job) { return true }
+        if job.spec.onPartition == .wait || awaitsForeigner(job) || awaitsFolder(job) {
+            return true
+        }
         if let count = job.spec.ranks?.count,
             count > present.count(where: { $0.index != software.foreigner })
         {

@@ -278,6 +278,7 @@ package final class World {
         }
         checkBudget(of: event, visits: visits ?? 0, on: machine)
         readCloses(from: machine)
+        checkOwedTasks(of: machine)
         var ending: String?
         for effect in pending {
             if !isStudy { trace.note(effect, by: machine, at: now) }

@@ -24,6 +24,7 @@ extension Node {
             perform(admin.handle(effect, membership))
             perform(warnings.joined(membership))
             shareMembers()
+            table(.started(sponsor: sponsor))
             lock(.openSession(keeping: [], guide: sponsor))
         case .joinRefused, .joinUnreachable, .keyRotated: perform(admin.handle(effect, membership))
         case .ringChanged:

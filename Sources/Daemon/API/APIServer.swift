@@ -11,6 +11,8 @@ struct APIServer: Sendable {
     private let controllers: APIControllers
     private let tokens: APITokenService
     private let auditLog: AuditLog
+    private let names: UserNames
+    private let gate: TableGate
 
     /// The most concurrent connections per socket; further ones wait.
     ///
@@ -30,6 +32,8 @@ struct APIServer: Sendable {
         controllers = APIControllers(driver, tokens, defaultRegistry, tls, blobBodies)
         self.tokens = tokens
         auditLog = AuditLog(driver.logger)
+        names = UserNames(dataDirectory: driver.dataDirectory)
+        gate = TableGate(driver)
     }
 
     /// Serves one socket until the Swift task is canceled, then shuts down gracefully.
@@ -86,9 +90,10 @@ struct APIServer: Sendable {
                 return try await audit.recording(resolvingWith: controllers.finder) {
                     var caller = Caller.anonymous
                     if route.rule.roles != nil {
-                        caller = try await listener.caller(of: request, routing, tokens)
+                        caller = try await listener.caller(of: request, routing, tokens, names)
                         audit.note(caller)
                     }
+                    try await gate.admit(route)
                     let context = APIContext(
                         request: request, id: id, caller: caller, audit: audit,
                         connection: routing.connection)

@@ -21,7 +21,8 @@ enum APIListener: Sendable {
 
     /// Identifies a request's caller, without authorizing the request.
     func caller(
-        of request: Request, _ context: RoutingContext, _ tokens: APITokenService
+        of request: Request, _ context: RoutingContext, _ tokens: APITokenService,
+        _ names: UserNames
     ) async throws -> Caller {
         switch self {
         case .openLoopback:
@@ -30,7 +31,7 @@ enum APIListener: Sendable {
             let record = try tokens.holder(request.headers[.authorization], from: context.source)
             return Caller(name: record.name, role: record.role, token: record)
         case .userSocket(let socket):
-            return try await socket.caller(try await context.peer())
+            return try await socket.caller(try await context.peer(), names)
         case .task(let socket):
             return try await socket.caller()
         case .socket:
@@ -38,7 +39,7 @@ enum APIListener: Sendable {
             // Undo the rootless UID mapping: UID 0 is the daemon's user, and any other UID must be
             // the host's root.
             let user = RootlessUser.current.map { peer.user == 0 ? $0.hostUser : 0 } ?? peer.user
-            return Caller(name: try await UserDatabase.name(ofUser: user), role: .admin)
+            return Caller(name: try await names.name(ofUser: user), role: .admin)
         }
     }
 }

@@ -1,41 +1,30 @@
+import Cluster
 import OperatingSystem
 import Glibc
 import Model
 import NIOPosix
 import Runner
-import Synchronization
 
 /// Looks up this machine's users and groups, which may come from a slow directory service.
 enum UserDatabase {
-    private static let names = Mutex<[UInt32: (name: String, expiry: Instant)]>([:])
+    typealias Login = (user: UInt32, group: UInt32, groups: [UInt32])
 
-    /// How long a user's name is remembered.
-    private static let nameLifetime: Duration = .seconds(10)
-    /// How many names are remembered.
-    private static let namesMax = 4_096
+    /// The results with which NSS says that there is no such entry; see getpwnam(3).
+    ///
+    /// A directory service that is down may give them too.
+    private static let absences = [0, ENOENT, ESRCH, EBADF, EPERM]
 
-    /// A user's name, or its number if it has none.
-    static func name(ofUser user: UInt32) async throws -> String {
-        if let known = names.withLock({ $0[user] }), known.expiry > NodeDriver.now {
-            return known.name
+    /// Looks up a user's name, which may block; `nil` if the UID seems to have none.
+    static func name(ofUser user: UInt32) throws -> String? {
+        try entry(of: "UID \(user)", { getpwuid_r(user, $0, $1, $2, $3) }) {
+            String(cString: $0.pw_name)
         }
-        let found = try await NIOThreadPool.singleton.runIfActive {
-            NameService.user(user)?.name
-        }
-        let name =
-            found.flatMap { $0.utf8.count <= TaskSpec.submitterSizeBytesMax ? $0 : nil }
-            ?? "\(user)"
-        names.withLock { names in
-            if names.count >= namesMax { names.removeAll() }
-            names[user] = (name, NodeDriver.now + nameLifetime)
-        }
-        return name
     }
 
     /// The account of a user's tasks; `nil` if there is no user of that name.
     static func account(named name: String) async throws -> UnixAccount? {
         try await NIOThreadPool.singleton.runIfActive {
-            login(of: name).map {
+            try findLogin(of: name).map {
                 UnixAccount(user: $0.user, group: $0.group, otherGroups: $0.groups)
             }
         }
@@ -44,8 +33,10 @@ enum UserDatabase {
     /// Looks up the IDs that a user gets at login, which may block.
     ///
     /// `groups` has every group, the primary one too; a `UnixAccount` keeps only the lowest.
-    static func login(of name: String) -> (user: UInt32, group: UInt32, groups: [UInt32])? {
-        let ids = NameService.entry(passwd(), { getpwnam_r(name, $0, $1, $2, $3) }) {
+    static func login(of name: String) -> Login? { try? findLogin(of: name) }
+
+    private static func findLogin(of name: String) throws -> Login? {
+        let ids = try entry(of: "the user \(name)", { getpwnam_r(name, $0, $1, $2, $3) }) {
             (user: $0.pw_uid, group: $0.pw_gid)
         }
         guard let ids else { return nil }
@@ -73,4 +64,25 @@ enum UserDatabase {
         NameService.entry(Glibc.group(), { getgrnam_r(name, $0, $1, $2, $3) }) { $0.gr_gid }
     }
 
+    /// Looks up a passwd entry, and refuses the request if NSS reports an error.
+    private static func entry<Value>(
+        of subject: String,
+        _ find: (
+            UnsafeMutablePointer<passwd>, UnsafeMutablePointer<CChar>, Int,
+            UnsafeMutablePointer<UnsafeMutablePointer<passwd>?>
+        ) -> Int32, read: (passwd) -> Value
+    ) throws -> Value? {
+        var status: Int32 = 0
+        let found = NameService.entry(
+            passwd(),
+            {
+                status = find($0, $1, $2, $3)
+                return status
+            }, read: read)
+        guard found == nil, !absences.contains(status) else { return found }
+        throw Refusal(
+            .unavailable,
+            "this node could not look up \(subject) (\(errorText(status))); try again, or check "
+                + "its directory service with 'getent passwd'")
+    }
 }

@@ -68,8 +68,8 @@ struct UserSocket: Sendable {
     /// Identifies a connection's caller, and checks that the caller is in the socket's Unix group.
     ///
     /// The socket's file mode is not enough, since root bypasses it.
-    func caller(_ peer: PeerCredentials) async throws -> Caller {
-        let name = try await UserDatabase.name(ofUser: peer.user)
+    func caller(_ peer: PeerCredentials, _ names: UserNames) async throws -> Caller {
+        let name = try await names.name(ofUser: peer.user)
         guard peer.isMember(of: group) else {
             throw AccessDenied.forbidden(
                 "\(name) is not in the group \(groupName), whose members may use this socket; "

@@ -93,7 +93,7 @@ struct StartAddress: Sendable {
         -> PeerAddress
     {
         let (routes, any) = (HostRoutes(), [UInt8](repeating: 0, count: 16))
-        guard settings.hasDefaultBind, routes.isOwn(any) else { return settings.bind }
+        guard settings.hasDefaultBind, routes.canBind(any) else { return settings.bind }
         let lacksIPv4 = HostRoutes(allowsIPv6: false).defaultAddress.first == 127
         let needsIPv6 =
             addresses.contains { $0.ip.count == 16 }

@@ -16,7 +16,7 @@ struct HostRoutes: MachineNetwork, Sendable {
 
     var addresses: [(ip: [UInt8], device: String)] {
         let all = NetworkInterface.all.filter { interface in
-            !interface.ip.isEmpty && isUsable(interface.ip)
+            interface.isUp && !interface.ip.isEmpty && isUsable(interface.ip)
                 && !PeerAddress(ip: interface.ip, port: 0).isLoopback
                 && !Self.localBridges.contains(where: interface.name.hasPrefix)
         }
@@ -27,7 +27,10 @@ struct HostRoutes: MachineNetwork, Sendable {
 
     var firewall: Firewall? { .own }
 
-    func isOwn(_ ip: [UInt8]) -> Bool {
+    /// With `ip_nonlocal_bind`, any address can be bound; an IPv6 address is listed before it can be.
+    func isOwn(_ ip: [UInt8]) -> Bool { canBind(ip) && NetworkInterface.holding(ip) != nil }
+
+    func canBind(_ ip: [UInt8]) -> Bool {
         withSocket(for: ip, port: 0) { Glibc.bind($0, $1, $2) == 0 } ?? false
     }
 

@@ -119,7 +119,7 @@ struct DataDirectory: ~Copyable {
         let own: Set<String> = [
             "lock", "node.key", "node.key.new", "node.key.next", "node.key.next.new",
             "api.sock", apiCertificateName, "\(apiCertificateName).new", apiTokensName,
-            "\(apiTokensName).new",
+            "\(apiTokensName).new", UserNames.fileName, "\(UserNames.fileName).new",
             "blobs", "host-rootfs", "images", "layers", "logs", "run", "log-copies", "lost+found",
             "empty-logs", "unstored", "unpacked", "home-caches", StartRecord.fileName,
             "\(StartRecord.fileName).new",

@@ -89,11 +89,12 @@ extension Ineligibility: CustomStringConvertible {
             "is too small: it offers \(kind.text(offered)), and the task requests "
                 + (kind.number(wanted) == kind.number(offered)
                     ? "\(kind.number(wanted - offered)) more" : kind.number(wanted))
+        case .lacksResource(let wanted, offered: 0) where wanted.name == ResourceCounts.gpu:
+            "has no GPU"
         case .lacksResource(let wanted, offered: 0):
-            "does not have the resource \(wanted.name), and the task requests \(wanted.count)"
+            "does not have the resource \(wanted.name)"
         case .lacksResource(let wanted, let offered):
-            "has only \(offered) of the resource \(wanted.name), and the task requests "
-                + "\(wanted.count)"
+            "has only \(Self.text(offered, of: wanted.name)), and the task requests \(wanted.count)"
         case .lacksGPUMemory(_, offered: 0): "has no GPU that tasks can share"
         case .lacksGPUMemory(let wanted, let offered):
             "has no GPU with more than \(Resources.gpuText(offered)), and the task requests "
@@ -118,6 +119,12 @@ extension Ineligibility: CustomStringConvertible {
         case .unknownField(let tag):
             "runs an older version that does not support an option of the task (field \(tag))"
         }
+    }
+
+    /// An amount of a named resource, such as "2 GPUs".
+    package static func text(_ count: UInt32, of resource: String) -> String {
+        resource == ResourceCounts.gpu
+            ? counted(Int(count), "GPU") : "\(count) of the resource \(resource)"
     }
 }
 
@@ -147,7 +154,7 @@ extension Ineligibility {
         case .ruledOut(let constraint): "submit the task without the constraint \(constraint)"
         case .tooSmall(let kind, _, _): "request less with --\(kind.name) (or add a larger node)"
         case .lacksResource(let wanted, _):
-            "add a node that has \(wanted.count) of the resource \(wanted.name)"
+            "add a node with \(Self.text(wanted.count, of: wanted.name))"
         case .lacksGPUMemory(_, offered: 0):
             "add a node with an NVIDIA card that reports its memory, without MIG or exclusive mode; a card that uses the machine's memory takes only --gpus"
         case .lacksGPUMemory: "request less with --gpu-memory"

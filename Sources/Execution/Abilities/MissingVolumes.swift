@@ -3,12 +3,13 @@ import Messaging
 package import Model
 package import Table
 
-/// The unfinished tasks that this node declined because it lacks a volume's folder.
+/// The unfinished tasks that this node declined because it lacks a volume's or root's folder.
 ///
 /// The folder is checked only after a claim, as the task's user. Once all other nodes have declined
 /// too, this node claims the task again, to fail it. Nodes learn who declined from attempt rows and
 /// from gossip. Rows alone are not enough: a record keeps only a few, and each chunk of an array
-/// has its own record.
+/// has its own record. A node that is drained, faulty or down has not declined, so tasks wait for it
+/// until it leaves or is evicted.
 ///
 /// For a minute, other tasks with the same paths and user are left to peers too. That only decides
 /// who tries first: no task fails before each node has tried it, so a new folder counts at once.
@@ -19,7 +20,13 @@ package struct MissingVolumes: Sendable {
         let account: UnixAccount?
 
         init(_ spec: TaskSpec) {
-            (paths, account) = (Set(spec.volumes.map(\.source)), spec.account)
+            paths = Set(spec.volumes.map(\.source) + [spec.rootfs.directoryPath].compactMap { $0 })
+            account = spec.account
+        }
+
+        /// The pseudo file name by which a node says that it lacks these; only reports read it.
+        var name: String {
+            "the volumes \(paths.sorted().joined(separator: ":")) of UID \(account?.user ?? 0)"
         }
     }
 
@@ -33,6 +40,8 @@ package struct MissingVolumes: Sendable {
     package static let memoryTime: Duration = .seconds(60)
     /// The most needs that are remembered; tasks with further ones are each tried.
     static let lacksMax = 256
+    /// The most needs that are announced, which leaves room for the names of tasks.
+    private static let announcedNeedsMax = NodeReport.missingFilesMax / 4
 
     private var lacks: [Need: Lack] = [:]
     /// How many unfinished records this node has declined, for each task or array.
@@ -51,7 +60,7 @@ package struct MissingVolumes: Sendable {
             forget(task)
             return nil
         }
-        guard !record.spec.volumes.isEmpty, let attempt = record.latestAttempt else { return nil }
+        guard record.spec.usesHostFiles, let attempt = record.latestAttempt else { return nil }
         let (need, passers) = (Need(record.spec), Self.passers(of: record))
         let hasDeclined = records[task] == nil && passers.contains(node)
         if hasDeclined, lacks[need] != nil || lacks.count < Self.lacksMax {
@@ -73,7 +82,7 @@ package struct MissingVolumes: Sendable {
 
     /// Whether this node has just lacked a task's volumes for another task, and a peer may have them.
     package func expectsToLack(_ record: TaskRecord, _ membership: Membership) -> Bool {
-        guard !lacks.isEmpty, !record.spec.volumes.isEmpty, !record.spec.spansNodes,
+        guard !lacks.isEmpty, record.spec.usesHostFiles, !record.spec.spansNodes,
             let lack = lacks[Need(record.spec)]
         else { return false }
         return Self.anyPeerMayHave(volumesOf: record, membership, except: lack.nodes)
@@ -92,22 +101,45 @@ package struct MissingVolumes: Sendable {
         records.keys.filter { table.record($0)?.state == .queued }.sorted()
     }
 
-    /// A pseudo file name for each queued task that this node declined for a missing volume; the
-    /// names are gossiped in the node's list of missing files.
+    /// A pseudo file name for each queued task that this node declined for a missing volume, and
+    /// for its volumes; the names are gossiped in the node's list of missing files.
     package func announcements(in table: TaskTable) -> [String] {
-        waiting(in: table).filter { records[$0] == $0 }.prefix(NodeReport.missingFilesMax)
-            .map(Self.name)
+        let tasks = waiting(in: table).filter { records[$0] == $0 }
+            .prefix(NodeReport.missingFilesMax)
+        let needs = Set(tasks.compactMap { table.record($0).map { Need($0.spec).name } })
+        return Array(needs.sorted().prefix(Self.announcedNeedsMax)) + tasks.map(Self.name)
     }
 
-    /// Whether another live member may run the task, and is not known to lack its volumes.
+    /// Whether a member has declined a task, or a queued one with the same volumes.
+    package static func hasLacked(volumesOf record: TaskRecord, _ member: MemberInfo) -> Bool {
+        guard record.spec.usesHostFiles, !record.spec.spansNodes else { return false }
+        let keys = [name(of: record.listedID), Need(record.spec).name].map(NodeAbilities.key)
+        return passers(of: record).contains(member.id)
+            || member.metadata.report?.missingFiles.contains(where: keys.contains) == true
+    }
+
+    /// The members out of service that a task waits for, since the others have lacked its volumes.
+    package static func awaited(by record: TaskRecord, _ membership: Membership) -> [MemberInfo] {
+        guard record.spec.usesHostFiles else { return [] }
+        let members = membership.members
+        let able = members.filter { $0.couldRun(record.spec, among: members) }
+        let untried = able.filter { !hasLacked(volumesOf: record, $0) }
+        let isAnyInService = untried.contains {
+            $0.state.isInReach && Eligibility.mayRun(record.spec, on: $0.metadata)
+        }
+        return untried.count == able.count || isAnyInService ? [] : untried
+    }
+
+    /// Whether another member could run the task, now or later, and is not known to lack its volumes.
     static func anyPeerMayHave(
         volumesOf record: TaskRecord, _ membership: Membership, except others: Set<NodeID> = []
     ) -> Bool {
         let (passers, key) = (passers(of: record), NodeAbilities.key(name(of: record.listedID)))
-        return membership.members.contains {
-            $0.id != membership.id && $0.state.isInReach && !passers.contains($0.id)
-                && !others.contains($0.id) && $0.metadata.report?.missingFiles.contains(key) != true
-                && Eligibility.mayRun(record.spec, on: $0.metadata)
+        let members = membership.members
+        return members.contains {
+            $0.id != membership.id && !passers.contains($0.id) && !others.contains($0.id)
+                && $0.metadata.report?.missingFiles.contains(key) != true
+                && $0.couldRun(record.spec, among: members)
         }
     }
 
@@ -122,6 +154,16 @@ package struct MissingVolumes: Sendable {
         record.attempts.compactMap {
             if $0.started == nil, case .volumeMissing = $0.reason.cause { $0.node } else { nil }
         }
+    }
+}
+
+extension MemberInfo {
+    /// Whether the member could run a task once it is in service.
+    ///
+    /// A dead member does not return if its machine was reinstalled, and has joined under its name.
+    fileprivate func couldRun(_ spec: TaskSpec, among members: [MemberInfo]) -> Bool {
+        guard mayTakeTasks, Eligibility.couldRun(spec, on: metadata) else { return false }
+        return state.isInReach || !members.contains { $0.name == name && $0.state.isInReach }
     }
 }
 

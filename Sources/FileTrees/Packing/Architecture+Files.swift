@@ -3,7 +3,7 @@ import OperatingSystem
 
 extension Architecture {
     /// The extensions of libraries and object files, which need not be executable.
-    private static let compiledExtensions: Set<Substring> = ["so", "o", "a"]
+    private static let compiledExtensions: Set<Substring> = ["so", "o", "a", "node"]
     /// How many members of a static library are tried; its symbols and long names come first.
     private static let archiveMemberCountMax = 3
 

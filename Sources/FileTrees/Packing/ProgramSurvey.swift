@@ -10,11 +10,6 @@ package struct ProgramSurvey: Sendable {
         package let architecture: Architecture
     }
 
-    /// The extensions of archives and packages, which may hold programs and are not searched.
-    private static let archiveExtensions: Set<Substring> = [
-        "tar", "tgz", "tbz2", "txz", "zip", "7z", "deb", "rpm", "conda", "sif",
-    ]
-
     private var hasArchive = false
     private var named: [[Architecture: TreePath]]
     private var all: [Architecture: [TreePath]] = [:]
@@ -32,16 +27,13 @@ package struct ProgramSurvey: Sendable {
         try SelectedWalk(sources, options: PackOptions()).run { item in
             guard item.status.kind == .file else { return }
             let name = String(decoding: item.path.name, as: UTF8.self)
-            if name.split(separator: ".").dropFirst().contains(
-                where: Self.archiveExtensions.contains)
-            {
-                hasArchive = true
-            }
+            let open = { item.folder.openFile(item.name, follows: item.follows) }
+            hasArchive = hasArchive || PackedPrograms.mayBe(in: name, open: open)
             let rank = names.firstIndex { $0.contains(name) }
             // A script may run `chmod +x` on a file that it names.
             let found = Architecture(
                 ofFile: item.path.name, mode: rank == nil ? item.status.mode : 0o111,
-                open: { item.folder.openFile(item.name, follows: item.follows) })
+                open: open)
             guard let found else { return }
             all[found, default: []].append(item.path)
             if let rank { named[rank][found] = item.path }

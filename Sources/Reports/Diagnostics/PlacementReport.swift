@@ -10,6 +10,8 @@ import Table
 struct PlacementReport {
     /// The most node names listed in one message.
     private static let namesMax = 4
+    private static let lackOfVolume =
+        "the node has found a volume of the task missing, and leaves it to others"
 
     /// The task whose placement is explained.
     let record: TaskRecord
@@ -41,6 +43,7 @@ struct PlacementReport {
     /// Why no reachable member can run a queued task; `nil` if some member may.
     var clusterWideObstacle: WaitReason? {
         guard record.state == .queued, arrayObstacle == nil else { return nil }
+        if let wait = absentVolumes { return wait }
         var nodes: [(name: String, reasons: [Ineligibility])] = []
         for member in reachable {
             let reasons = obstacles(on: member)
@@ -66,8 +69,11 @@ struct PlacementReport {
         }
         let start = dead.map(\.name).min().map { "start \($0), which can run it but is dead" }
         let remedies = [start].compactMap { $0 } + summary.remedies
+        let isAnyLeftOut =
+            members.contains { $0.state == .dead } || nodes.contains { $0.reasons == [.noTasks] }
+        let reason = summary.commonLack.map { "no \(isAnyLeftOut ? "available " : "")node \($0)" }
         return WaitReason(
-            .noEligibleNode, "no available node can run the task (\(summary.reason))",
+            .noEligibleNode, reason ?? "no available node can run the task (\(summary.reason))",
             remedy: (remedies + ["cancel the task, which stays queued until then"])
                 .joined(separator: "; or "))
     }
@@ -266,6 +272,11 @@ struct PlacementReport {
         if let shortage = reservedShortage(on: member) { return shortage }
         if let fault = busyGPUs(on: member) { return "the node \(fault.predicate)" }
         guard member.id != node else { return localShortage }
+        if let peer = membership.member(member.id),
+            MissingVolumes.hasLacked(volumesOf: record, peer)
+        {
+            return Self.lackOfVolume
+        }
         return troubles(of: member)?.first(where: \.isShortage).map { "the node \($0.predicate())" }
     }
 
@@ -318,9 +329,7 @@ struct PlacementReport {
             return
                 "\(family) have failed at once here, so the node or some of its GPUs leave it to others"
         }
-        if scheduler.lacksVolumes(of: record, membership) {
-            return "the node has found a volume of the task missing, and leaves it to others"
-        }
+        if scheduler.lacksVolumes(of: record, membership) { return Self.lackOfVolume }
         if stealer.isBlockedByOveruse(record.demand(on: node, membership)) {
             return "the node has no room: its running tasks use more than they reserve"
         }

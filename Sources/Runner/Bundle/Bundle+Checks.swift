@@ -196,6 +196,12 @@ extension BundleWriter {
                     "the root file system \(path) is not allowed on this node; start the daemon "
                     + "with \(OptionChange("allow-volume", adding: real))")
         }
+        guard Files.exists(real) else {
+            var missing = ContainerFailure(
+                code: 125, message: "the root file system \(path) is not a directory on this node")
+            missing.isVolumeMissing = true
+            throw missing
+        }
         var settled = wanted
         settled.rootfs = .directory(real)
         return settled

@@ -8,6 +8,8 @@ package struct NetworkInterface {
     /// The address.
     package let ip: [UInt8]
     let mask: [UInt8]
+    /// Whether the interface is switched on; one that is off keeps its IPv4 addresses.
+    package var isUp = true
 
     /// Every address of the machine.
     package static var all: [NetworkInterface] {
@@ -17,13 +19,13 @@ package struct NetworkInterface {
         return sequence(first: first.pointee) { $0.ifa_next?.pointee }.map {
             NetworkInterface(
                 name: String(cString: $0.ifa_name), ip: bytes(of: $0.ifa_addr),
-                mask: bytes(of: $0.ifa_netmask))
+                mask: bytes(of: $0.ifa_netmask), isUp: $0.ifa_flags & UInt32(IFF_UP) != 0)
         }
     }
 
-    /// The interface with this address; `nil` if there is none, as behind NAT.
-    static func holding(_ ip: [UInt8]) -> NetworkInterface? {
-        let all = all
+    /// The interface that is up and has this address; `nil` if there is none, as behind NAT.
+    package static func holding(_ ip: [UInt8]) -> NetworkInterface? {
+        let all = all.filter(\.isUp)
         // The loopback interface has every address of its subnet.
         return all.first { $0.ip == ip } ?? all.first { $0.name == "lo" && $0.isInSubnet(ip) }
     }

@@ -152,12 +152,6 @@ extension TaskTable {
             }
             return false
         }
-        guard isFar(from: writes.context) else { return false }
-        // Changes that wait for the disk are not missing.
-        var own = writes.context
-        own.join(writes.next.dots)
-        for write in writes.outstanding { own.join(write.batch.dots) }
-        if let refused = writes.refused { own.join(refused.dots) }
-        return isFar(from: own)
+        return isFar(from: writes.context) && isFar(from: writes.mergedDots)
     }
 }

@@ -11,6 +11,7 @@ struct TableRepair: Sendable {
     private var supplies: [NodeID: SupplyUnderWay] = [:]
     /// Which peer may see this node's context while the node is far behind.
     var catchUp = CatchUp()
+    var first = FirstRepair()
     private var pace = RepairPace()
     /// When the next anti-entropy round begins.
     private(set) var due: Instant
@@ -127,6 +128,7 @@ struct TableRepair: Sendable {
             knowledge[peer, default: PeerKnowledge()].agree(upTo: table.writes.durableRevision)
             supplies[peer] = nil
             catchUp.noteLevel(io)
+            first.saw(DotSet(), of: peer, io)
         } else if knowledge[peer, default: PeerKnowledge()]
             .differ(holding: theirs, from: table.writes.durableRevision, at: io.now)
         {
@@ -206,6 +208,7 @@ struct TableRepair: Sendable {
         _ page: DotPage, wantsReply: Bool, with sender: NodeID, _ table: TaskTable,
         _ io: inout TableIO
     ) {
+        first.saw(page.set, of: sender, io)
         switch catchUp.saw(page, of: sender, table, io) {
         case .context where wantsReply:
             sendPages(

@@ -139,6 +139,15 @@ package struct TableWrites: Sendable {
     /// Whether the causal context lacks received dots only because their batch is waiting.
     var isContextHeldBack: Bool { due != nil && outstanding.isEmpty && !next.dots.isEmpty }
 
+    /// The causal context, and the dots of the changes that wait for the disk.
+    var mergedDots: DotSet {
+        var dots = context
+        dots.join(next.dots)
+        for write in outstanding { dots.join(write.batch.dots) }
+        if let refused { dots.join(refused.dots) }
+        return dots
+    }
+
     /// Whether any batch that is not yet on disk satisfies `isIn`.
     func contains(where isIn: (Batch) -> Bool) -> Bool {
         isIn(next) || outstanding.contains { isIn($0.batch) } || refused.map(isIn) == true

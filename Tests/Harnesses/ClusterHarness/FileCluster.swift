@@ -305,9 +305,8 @@ final class FileCluster {
             machine.commands.append((id, command))
             if case .create(let spec, _) = command {
                 var failure = ContainerFailure(code: 125, message: "no such volume")
-                failure.isVolumeMissing = spec.volumes.contains {
-                    machine.missingVolumes.contains($0.source)
-                }
+                let paths = spec.volumes.map(\.source) + [spec.rootfs.directoryPath ?? ""]
+                failure.isVolumeMissing = !machine.missingVolumes.isDisjoint(with: paths)
                 events.append(
                     (index, .container(id, failure.isVolumeMissing ? .failed(failure) : .created)))
             }

@@ -4,13 +4,19 @@ import Model
 struct Platform {
     /// The acceptable architectures, best first; never empty.
     private let architectures: [Architecture]
-    /// The CPU variants above the baseline that this machine supports, lowest first.
+    /// The levels of x86-64 above the baseline that are acceptable, lowest first.
     private let variants: [String]
 
     /// This machine's architecture.
     static let architecture = Architecture.current.imageName
     static let current = "linux/\(architecture)"
-    private static let ownVariants = variants(in: Files.text("/proc/cpuinfo") ?? "")
+    /// The levels of this processor; an arm64 machine cannot judge those of other nodes.
+    private static let ownVariants =
+        Architecture.current == .amd64
+        ? variants(in: Files.text("/proc/cpuinfo") ?? "") : ["v2", "v3", "v4"]
+    /// The versions of arm64 above the baseline, lowest first; Linux does not report a processor's.
+    private static let armVariants =
+        (1...9).map { "v8.\($0)" } + ["v9"] + (0...9).map { "v9.\($0)" }
     private static let baselines: [Architecture: [String]] = [
         .amd64: ["", "v1"], .arm64: ["", "v8", "8", "v8.0"],
     ]
@@ -45,11 +51,11 @@ struct Platform {
         guard parts.count >= 2, parts[0] == "linux", let kind = Architecture(parts[1]),
             let place = architectures.firstIndex(of: kind)
         else { return nil }
-        let (variant, first) = (
-            parts.dropFirst(2).joined(separator: "/"), place * (variants.count + 1)
-        )
+        let variant = parts.dropFirst(2).joined(separator: "/")
+        let first = place * (variants.count + Self.armVariants.count + 1)
         if Self.baselines[kind]?.contains(variant) == true { return first }
-        return kind == .current ? variants.firstIndex(of: variant).map { first + $0 + 1 } : nil
+        let higher = kind == .amd64 ? variants : Self.armVariants
+        return higher.firstIndex(of: variant).map { first + $0 + 1 }
     }
 
     /// Reads the levels of x86-64 from the flags in `/proc/cpuinfo`.
