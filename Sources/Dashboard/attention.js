@@ -58,21 +58,20 @@ export function runningArraysPanel(group, filters) {
 }
 
 /**
- * The first of the tasks and arrays that a tile counts, without the failures that a retry has made good.
+ * A tile's count, and the first of its tasks and arrays; those rows skip failures that a retry has made good.
  * @param {string} title
  * @param {Overview} overview
  * @param {"queued" | "failed"} group
  */
 function excerpt(title, overview, group) {
   const counts = tally(overview, group);
-  let listed = countIn(overview.tasks, group);
+  const listed = countIn(overview.tasks, group);
   const arrays = counts.members > 0 ? runningArrays(group, {}) : [];
   const order = group === "queued" ? { keep: "oldest" } : { order: "newest", newest: "ended", unresolved: "true" };
   /** @type {import("./poll.js").Polled<Task[]>} */
-  const { data: tasks = [], headers } = listed > 0
+  const { data: tasks = [] } = listed > 0
     ? poll(withQuery("v1/tasks", { state: STATE_GROUPS[group], limit: ROWS_MAX, stale: "true", ...order }), 2000)
     : {};
-  if (group === "failed") listed = counts.tasks = tasks.length + Number(headers?.get("magpie-omitted") ?? 0);
   const rows = [...tasks, ...arrays.filter(({ id }) => !tasks.some((task) => task.id === id)).slice(0, ROWS_MAX)];
   const href = link("tasks", { state: group });
   const omitted = listed + arrays.length - rows.length;

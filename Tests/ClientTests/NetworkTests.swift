@@ -19,8 +19,19 @@ import Testing
         #expect([mapping.local, mapping.remote] == ports)
     }
 
+    @Test(
+        arguments: [
+            ("80:81", nil, "127.0.0.1"), ("localhost:80:81", "127.0.0.1", "127.0.0.1"),
+            ("0.0.0.0:80:81", "0.0.0.0", "0.0.0.0"), ("[::1]:80:81", "::1", "[::1]"),
+        ] as [(String, String?, String)])
+    func `only a named address opens a port`(text: String, address: String?, host: String) throws {
+        let mapping = try PortMapping(text)
+        #expect(mapping.address == address && mapping.url == "http://\(host):80")
+    }
+
     @Test(arguments: [
-        (["0.0.0.0:80:80"], "loopback only"), (["53/udp"], "only TCP"), (["0"], "expected"),
+        (["lab:80:80"], "an IP address"), ([":80:80"], "an IP address"), (["53/udp"], "only TCP"),
+        (["0"], "expected"),
         (["65536"], "expected"), ([""], "expected"), (["80:"], "expected"), (["+80"], "expected"),
         (["1:2:3:4"], "expected"), (["80:1", "80:2"], "twice"),
         ((0...PortMapping.countMax).map { "\($0 + 1)" }, "too many"),

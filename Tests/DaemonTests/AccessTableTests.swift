@@ -343,6 +343,54 @@ import TreeFixtures
         }
     }
 
+    @Test func `another user sees a task's program, and none of its arguments`() async throws {
+        try await TestAPI.run(isSecure: true) { api in
+            let team = try Team(api)
+            try await Self.nameImage(api)
+            func submit(_ name: String, _ fields: String) async throws -> String {
+                try await team.ask(name, "POST /v1/tasks", #"{"spec":{\#(fields)}}"#)
+                    .value(SubmitReply.self).task.id
+            }
+            let command = #""command":["etl","--db=hunter2"]"#
+            let parent = try await submit("alice", command)
+            let after = #""dependencies":[{"task":"\#(parent)","condition":"any"}]"#
+            let child = try await submit("bob", #""command":["true"],\#(after)"#)
+            let array = try await submit("alice", #"\#(command),"array":{"indices":"1"},\#(after)"#)
+            for (fields, program) in [
+                (#""command":["etl --db hunter2"]"#, "etl"), (#""command":["A=hunter2"]"#, "A"),
+                (#""command":["hunter2"],"image":"tool""#, "tool:latest"),
+                (#""command":["hunter2"],"image":"tool","entrypoint":["sql","hunter2"]"#, "sql"),
+            ] {
+                let id = try await submit("alice", fields)
+                let view = try await team.ask("bob", "GET /v1/tasks/\(id)").value(TaskView.self)
+                #expect(view.command == [program])
+            }
+            let schedule = #"{"cron":"@yearly","spec":{"name":"load",\#(command)}}"#
+            #expect(try await team.ask("alice", "POST /v1/schedules", schedule).status == 201)
+            #expect(try await team.ask("alice", "POST /v1/schedules/load/runs").status == 201)
+            for id in [parent, array] {
+                _ = try await team.ask("alice", "POST /v1/tasks/\(id)/cancel")
+                _ = try await team.ask("alice", "GET /v1/tasks/\(id)?wait=30")
+            }
+            let paths =
+                [parent, "\(parent)/events", "\(parent)/dependents", "\(array)_1", array].map {
+                    "tasks/\($0)"
+                } + ["tasks", "schedules", "schedules/load", "schedules/load/runs"]
+            for name in Self.callers.map(\.name) + [Self.founder] {
+                let isOther = ["bob", Self.founder].contains(name)
+                for path in paths + ["tasks/\(child)"] {
+                    let text = try await team.ask(name, "GET /v1/\(path)").text
+                    #expect(text.contains("etl"), "\(path) as \(name)")
+                    #expect(text.contains("hunter2") != isOther, "\(path) as \(name)")
+                }
+                // With `stale`, callers could get each other's results.
+                let search = "GET /v1/tasks?stale=true&limit=99&search="
+                #expect(try await team.ask(name, search + "hunt").text.contains(parent) != isOther)
+                #expect(try await team.ask(name, search + "etl").text.contains(parent))
+            }
+        }
+    }
+
     @Test func `a node admin runs the queue, and sees nobody's variables`() async throws {
         try await TestAPI.run(isSecure: true) { api in
             let team = try Team(api)

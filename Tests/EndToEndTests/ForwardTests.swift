@@ -39,7 +39,7 @@ struct ForwardTests {
         }
     }
 
-    @Test func `every loopback address is reached, and a port without a listener is reported`()
+    @Test func `every loopback address is reached, by the client's user, or else it says why`()
         async throws
     {
         try await TestCluster.run(of: 1) { cluster in
@@ -56,6 +56,9 @@ struct ForwardTests {
                     #expect(reply.errors.contains("ConnectionReset"))
                 }
                 #expect(errors.contains("listens on port 8001"), "\(errors)")
+                if host == "0.0.0.0", geteuid() == 0 {
+                    try await checkUsers(of: task, in: cluster, hasIPv6: hasIPv6)
+                }
                 #expect(try await cluster.nodes[0].client("cancel", task).code == 0)
             }
         }
@@ -171,6 +174,24 @@ struct ForwardTests {
 
     // MARK: Helpers
 
+    /// Checks that another Unix user gets in only if the port has an address.
+    private func checkUsers(of task: String, in cluster: TestCluster, hasIPv6: Bool) async throws {
+        for address in ["", "localhost:"] {
+            let errors = try await forward(task, on: address, in: cluster) { port in
+                for host in ["127.0.0.1"] + (hasIPv6 ? ["::1", "::ffff:127.0.0.1"] : []) {
+                    for user in ["0", "4242"] {
+                        let reply = try await Program.run(
+                            Self.python, [Self.peer.path, "as_user", port, host, user])
+                        let isLetIn = user == "0" || !address.isEmpty
+                        #expect(reply.output == (isLetIn ? "node1\n" : "\n"), "\(host): \(reply)")
+                    }
+                }
+            }
+            let line = address.isEmpty ? "refused a connection of UID 4242" : "everyone who reaches"
+            #expect(errors.contains(line), "\(errors)")
+        }
+    }
+
     private func server(on host: String, port: Int = 8_000) throws
         -> [String]
     {
@@ -199,12 +220,13 @@ struct ForwardTests {
     /// Runs `body` with the local port of a `client forward`, and returns that client's stderr.
     @discardableResult
     private func forward(
-        _ task: String, to port: Int = 8_000, in cluster: TestCluster,
+        _ task: String, on address: String = "", to port: Int = 8_000, in cluster: TestCluster,
         environment: [String: String] = [:], endsByItself: Bool = false,
         _ body: @escaping @Sendable (String) async throws -> Void
     ) async throws -> String {
         let result = try await Program.watchClient(
-            ["forward", task, "0:\(port)"], of: cluster.nodes[0], environment: environment,
+            ["forward", task, "\(address)0:\(port)"], of: cluster.nodes[0],
+            environment: environment,
             errors: cluster.folder.appendingPathComponent("errors-\(UUID())")
         ) { url, client in
             try await body(url.replacing("http://127.0.0.1:", with: ""))

@@ -133,6 +133,11 @@ struct TeamTests {
         #expect(try await alice.output("client status \(done)_1 -o json").contains("sha256:"))
         let seen = try await bob.output("client status \(done)_1 -o json; client list -o json")
         #expect(seen.contains(running) && !seen.contains("sha256:"))
+        let api = "curl -sf --unix-socket \(alice.socket) http://node/v1"
+        for script in ["client list --all", "client status \(running)", "\(api)/timeline"] {
+            #expect(try await alice.output(script).contains("sh -c"), "\(script)")
+            #expect(try await !bob.output(script).contains("sh -c"), "\(script)")
+        }
         // A name refers to the caller's own task, even if another user's task is newer.
         try await bob.output("client run --name job true")
         #expect(try await alice.output("client logs job") == "up")
@@ -166,6 +171,10 @@ struct TeamTests {
         try await tree.layout(
             at: cluster.shared.appendingPathComponent("layout"), process: #"{"User":"0"}"#)
         try await bob.output("client image import \(shared)/layout crafted")
+        let keyed = "client image import \(shared)/keyed keyed"
+        try await bob.expectRefusal(
+            "umask 077; cd \(shared); mkdir keyed; echo 1 >keyed/key; \(keyed)", "files: '/key'")
+        try await bob.output("\(keyed) --publish-private")
         let ids = "sh -c 'echo $(id -u) $(id -G)'"
         for command in [run, "\(run) --image crafted", "client run --rootfs \(shared)/tree"] {
             #expect(try await bob.output("\(command) \(ids)") == "\(bob.id) 4242 4243 \(group)")

@@ -108,6 +108,54 @@ import Testing
         #expect(bench.text(root, "bin/tool") == "tool")
     }
 
+    @Test func `private files are refused, unless a system has them or a later layer ends them`()
+        async throws
+    {
+        let bench = try ImageBench()
+        func refusal(_ path: String) async throws -> String {
+            do {
+                _ = try await bench.store.import(path, as: imageName("a"), refusesPrivate: true)
+                return ""
+            } catch let error as ImageError where error.code == .privateFiles {
+                return error.description
+            }
+        }
+        let stock = TarBuilder.archive { tar in
+            for path in ["root", "root/.cache", "home/app", "etc/ssl/private", "srv/empty"] {
+                tar.directory(path, mode: 0o700)
+            }
+            for path in ["etc/shadow", "var/cache/ldconfig/aux-cache", "root/.cache/pip/http/a"] {
+                tar.file(path, "root:*:1", mode: 0o600)
+            }
+            tar.file("etc/.pwd.lock", mode: 0o600)
+            for path in ["root/.bashrc", "home/app/.profile", "vault/a"] { tar.file(path, "x") }
+        }
+        let own = TarBuilder.archive { tar in
+            for path in ["a/key", "b/key", "c/key", "key"] { tar.file(path, "x", mode: 0o600) }
+            tar.file("etc/shadow", "root:$y$x:1", mode: 0o640)
+            tar.file("root/.aws/credentials", "x")
+            tar.directory("vault", mode: 0o750)
+        }
+        let cleaning = TarBuilder.archive { tar in
+            for path in [".wh.a", "b/.wh..wh..opq", "c/.wh.key", "root/.wh..aws", "key"] {
+                tar.file(path)
+            }
+            tar.file("etc/shadow", "root:!:1", mode: 0o640)
+            tar.directory("vault")
+        }
+        let files = "'/a/key', '/b/key', '/c/key', '/etc/shadow', '/key', '/root/.aws/credentials'"
+        #expect(try await refusal(bench.file("own.tar", own)).contains("files: \(files);"))
+        #expect(try await bench.store.list().isEmpty)
+        #expect(try await refusal(bench.file("stock.tar", stock)) == "")
+        let cleaned = try bench.layout("clean", layers: [stock, own, cleaning], compression: .gzip)
+        #expect(try await refusal(cleaned) == "")
+        // These layers are in the store by now.
+        let layered = try bench.layout("own", layers: [stock, own], compression: .gzip)
+        #expect(try await refusal(layered).contains("files: \(files), '/vault';"))
+        let many = TarBuilder.archive { for n in 0..<9 { $0.file("\(n)", "x", mode: 0o600) } }
+        #expect(try await refusal(bench.file("many.tar", many)).contains("'/7' and 1 more;"))
+    }
+
     struct BadInput: Sendable, CustomTestStringConvertible {
         let testDescription: String
         let make: String

@@ -80,11 +80,11 @@ extension TaskView {
     }
 
     /// A task's detailed view, including its spec and dependencies.
-    init(whole task: TaskStatus) {
+    init(whole task: TaskStatus, for caller: Caller, _ driver: NodeDriver) async throws {
         self.init(task)
         spec = SpecView(withoutSecrets: task.spec)
         if !task.dependencies.isEmpty {
-            dependencies = task.dependencies.map(DependencyStatusView.init)
+            dependencies = try await driver.read { $0.dependencies(of: task, for: caller) }
         }
     }
 }

@@ -1,3 +1,4 @@
+import Cluster
 import ControlAPI
 import Model
 
@@ -34,6 +35,19 @@ struct Caller: Sendable {
 
     /// Whether the caller may see the spec, entries and output digests of a submitter's task.
     func maySeeDetails(of submitter: String?) -> Bool { !isRestricted || owns(submitter) }
+
+    /// The only submitter whose details the caller may see, in UTF-8; `nil` if it may see all.
+    ///
+    /// Callers with equal values may share a cached reply.
+    var viewer: [UInt8]? { isRestricted ? Array(name.utf8) : nil }
+
+    /// A task's command as the caller may see it: of another user's task, only the program.
+    func command(of spec: TaskSpec) -> [String] {
+        maySeeDetails(of: spec.submitter) ? spec.command : [spec.publicProgram]
+    }
+
+    /// A task's name, or else the start of what the caller may see of its command.
+    func title(of spec: TaskSpec) -> String { spec.name ?? command(of: spec).commandStart }
 }
 
 extension AccessView {

@@ -5,7 +5,7 @@ import Model
 
 /// The routes that the dashboard and `client top` poll.
 ///
-/// Their replies hold nothing private, so all callers share them.
+/// Callers share their replies; those that name tasks, only with callers who may see the same.
 struct DashboardController: Sendable {
     private let driver: NodeDriver
     private let finder: TaskFinder
@@ -74,13 +74,18 @@ struct DashboardController: Sendable {
         return try .json(driver.queueHistory.view(ofLast: seconds, at: NodeDriver.wallTime))
     }
 
-    func shares(_: APIContext) async throws -> Response {
-        try await replies.response("shares", encode: encodedShares)
+    func shares(_ context: APIContext) async throws -> Response {
+        let caller = context.caller
+        return try await replies.response("shares", caller.viewer?.description) {
+            try await encodedShares(for: caller)
+        }
     }
 
-    private func encodedShares() async throws -> ByteBuffer {
+    private func encodedShares(for caller: Caller) async throws -> ByteBuffer {
         try await scanner.run(on: { $0.submitterShares }) { shares in
-            let views = shares.bySubmitter().map { ShareView($1, of: $0, in: shares.capacity) }
+            let views = shares.bySubmitter().map {
+                ShareView($1, of: $0, in: shares.capacity, for: caller)
+            }
             return try ByteBuffer(
                 json: views.sorted {
                     ($1.share, $1.queued, $0.submitter ?? "")
@@ -107,11 +112,12 @@ struct DashboardController: Sendable {
         (query.node, query.submitter) = (parameters.get("node"), parameters.get("submitter"))
         return try await replies.response(
             "timeline", parameters.get("since"), parameters.get("until"), "\(limit)", query.node,
-            query.submitter
-        ) { [query] in
+            query.submitter, context.caller.viewer?.description
+        ) { [query, caller = context.caller] in
             try await scanner.run(on: { $0.tableSnapshot }) { table in
                 try ByteBuffer(
-                    json: TimelineView(Timeline(query, in: table), of: query.period, now: now))
+                    json: TimelineView(
+                        Timeline(query, in: table), of: query.period, now: now, for: caller))
             }
         }
     }
@@ -138,8 +144,10 @@ struct DashboardController: Sendable {
 }
 
 extension ShareView {
-    fileprivate init(_ share: SubmitterShares.Share, of submitter: String?, in capacity: Resources)
-    {
+    fileprivate init(
+        _ share: SubmitterShares.Share, of submitter: String?, in capacity: Resources,
+        for caller: Caller
+    ) {
         self.init(
             submitter: submitter, queued: share.length.queued, running: share.length.running,
             reserved: AmountView(share.reserved),
@@ -149,7 +157,7 @@ extension ShareView {
         gpus = share.reserved.gpuAmount
         gpuHolders = share.gpuHolders.map {
             GPUHolderView(
-                task: "\($0.id)", name: $0.spec.name ?? $0.spec.command.commandStart,
+                task: "\($0.id)", name: caller.title(of: $0.spec),
                 gpus: $0.reserved.gpuAmount, nodes: $0.nodes.sorted())
         }
     }

@@ -52,10 +52,13 @@ struct TimelineView: Encodable {
         case completeSince = "complete_since_ms"
     }
 
-    init(_ timeline: Timeline, of period: ClosedRange<WallTime>, now: WallTime) {
+    init(_ timeline: Timeline, of period: ClosedRange<WallTime>, now: WallTime, for caller: Caller)
+    {
         self.now = now.milliseconds
         (since, until) = (period.lowerBound.milliseconds, period.upperBound.milliseconds)
-        attempts = timeline.attempts.map { Attempt($0, nodeName: timeline.names[$0.node]) }
+        attempts = timeline.attempts.map {
+            Attempt($0, nodeName: timeline.names[$0.node], for: caller)
+        }
         (omitted, incomplete) = (timeline.omittedCount, timeline.isIncomplete)
         completeSince = timeline.completeSince?.milliseconds
     }
@@ -73,12 +76,12 @@ extension [String] {
 }
 
 extension TimelineView.Attempt {
-    init(_ attempt: Timeline.Attempt, nodeName: String?) {
+    init(_ attempt: Timeline.Attempt, nodeName: String?, for caller: Caller) {
         let spec = attempt.spec
         let indices = attempt.chunk.flatMap { spec.array?.indices(ofChunks: $0...$0) }
         self.init(
             task: "\(attempt.task)",
-            name: spec.name ?? spec.command.commandStart,
+            name: caller.title(of: spec),
             submitter: spec.submitter, chunk: attempt.chunk, member: indices?.first,
             members: indices?.count, rank: attempt.rank, node: nodeName ?? "\(attempt.node)",
             nodeID: "\(attempt.node)",

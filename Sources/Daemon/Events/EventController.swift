@@ -60,7 +60,7 @@ struct EventController: Sendable {
         var chunk = try await driver.chunk(member.chunk)
         while true {
             let status = await member.status(in: chunk, driver)
-            let view = TaskView(status).naming(member).shown(to: caller)
+            let view = TaskView(status).naming(member).shown(to: caller, of: status.spec)
             try await write(
                 view == last
                     ? Self.keepAlive
@@ -145,7 +145,8 @@ extension EventBuffer.Event {
     fileprivate func bytes(for caller: Caller) throws -> ByteBuffer {
         switch content {
         case .task(let task):
-            try ByteBuffer(event: TaskView(task).shown(to: caller), as: "task", id: id)
+            try ByteBuffer(
+                event: TaskView(task).shown(to: caller, of: task.spec), as: "task", id: id)
         case .member(let node): try ByteBuffer(event: NodeView(node), as: "node", id: id)
         case .gap(let gap): try ByteBuffer(event: gap, as: EventGap.name, id: id)
         case .keepAlive: ByteBuffer(string: ": \nid: \(id)\n\n")

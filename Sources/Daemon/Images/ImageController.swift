@@ -86,12 +86,13 @@ struct ImageController: Sendable {
         guard name.digest == nil else { throw Self.digestIsNoName }
         try await authorize(changing: name, by: context.caller)
         let kinds = try await architectures(for: name)
+        let isPublished = try context.query.flag("publish_private")
         let pieces = context.request.body.map { Array($0.readableBytesView) }
         let image = try await imageWork {
             try await store.withUpload(
                 of: pieces, sizeBytesMax: UInt64(APIPaths.importSizeBytesMax)
             ) { path in
-                try await store.import(path, as: name, for: kinds)
+                try await store.import(path, as: name, for: kinds, refusesPrivate: !isPublished)
             }
         }
         return try .json(try await announce(image, as: name, context), status: .created)

@@ -150,7 +150,7 @@ struct ScheduleController: Sendable {
         // Read one at a time, so that a long list does not block the core.
         for schedule in try await driver.read({ $0.scheduleList(at: NodeDriver.now) }) {
             if let view = try await driver.read({ ScheduleView(schedule, on: $0) }) {
-                views.append(view.shown(to: context.caller))
+                views.append(view.shown(to: context.caller, of: schedule.spec))
             }
         }
         return try .json(views.sorted { ($0.name, $0.id) < ($1.name, $1.id) })
@@ -163,10 +163,10 @@ struct ScheduleController: Sendable {
             if caller.maySeeDetails(of: schedule.spec.submitter) {
                 view?.spec = SpecView(withoutSecrets: schedule.spec)
             }
-            return view
+            return view?.shown(to: caller, of: schedule.spec)
         }
         guard let view else { throw Self.noSchedule("\(id)") }
-        return view.shown(to: caller)
+        return view
     }
 
     func runs(_ context: APIContext) async throws -> Response {
@@ -177,6 +177,7 @@ struct ScheduleController: Sendable {
             }
         }
         return try .json(
-            runs.sorted(by: ScheduleRunView.isEarlier).map { $0.shown(to: context.caller) })
+            runs.sorted(by: ScheduleRunView.isEarlier)
+                .map { $0.shown(to: context.caller, of: schedule.spec) })
     }
 }

@@ -1,4 +1,4 @@
-/// The entries of an upload that its user may not mean others to read.
+/// The files of an upload that its user may not mean others to read.
 package struct PrivateFiles: Sendable {
     /// The first paths of a kind, and how many there are in all.
     package struct Sample: Sendable {
@@ -7,7 +7,8 @@ package struct PrivateFiles: Sendable {
         /// How many there are in all.
         package private(set) var count = 0
 
-        private static let countMax = 8
+        /// The most paths that a message names.
+        package static let countMax = 8
 
         fileprivate mutating func add(_ path: TreePath) {
             if count < Self.countMax { paths.append(path) }
@@ -17,12 +18,13 @@ package struct PrivateFiles: Sendable {
 
     /// The files whose names are usual for passwords and keys, whatever their mode.
     package private(set) var likelySecrets = Sample()
-    /// The other entries that only their owner may read; a folder stands for its content.
-    package private(set) var ownerOnly = Sample()
-    /// Whether only the owner may read anything, as with a umask of 077.
-    package private(set) var areAllOwnerOnly = true
-    private var lastOwnerOnly: TreePath?
+    /// The other files that not everyone may read, and those that only their owner may.
+    private var restricted = Sample(), ownerOnly = Sample()
+    private var hasPublicFile = false
+    /// The folders above the walk's place, each with the read bits that it and those above it allow.
+    private var folders: [(path: TreePath, readers: UInt32)] = []
 
+    private static let group: UInt32 = 0o040, others: UInt32 = 0o004
     private static let secretNames = Set(
         [
             ".netrc", ".git-credentials", ".pgpass", ".pypirc", ".s3cfg", "config.local",
@@ -35,16 +37,29 @@ package struct PrivateFiles: Sendable {
         secretNames.contains(name) || name.suffix(4).elementsEqual(".env".utf8)
     }
 
-    /// Takes the next entry of a walk.
+    /// The files, besides `likelySecrets`, that their modes or those of their folders keep from others.
+    ///
+    /// If `umask` keeps every new file from others, and none is public, its own modes do not count.
+    package func closed(despite umask: UInt32) -> Sample {
+        if hasPublicFile || umask & Self.others == 0 { return restricted }
+        return umask & Self.group == 0 ? ownerOnly : Sample()
+    }
+
+    /// Takes the next entry of a walk, which has each folder before its content.
     mutating func add(_ path: TreePath, _ status: FileStatus) {
-        let isSecret = status.kind == .file && Self.isSecret(path.name)
-        if isSecret { likelySecrets.add(path) }
-        guard lastOwnerOnly?.contains(path) != true, status.kind != .link else { return }
-        if status.mode & 0o044 != 0 {
-            areAllOwnerOnly = false
-        } else if !isSecret {
-            ownerOnly.add(path)
-            lastOwnerOnly = path
+        guard !path.isRoot, status.kind != .link else { return }
+        while folders.last?.path.contains(path) == false { folders.removeLast() }
+        let readers = status.mode & (folders.last?.readers ?? Self.group | Self.others)
+        if status.kind == .folder {
+            // A folder's readers must also be allowed to enter it.
+            folders.append((path, readers & (status.mode << 2)))
+        } else if Self.isSecret(path.name) {
+            likelySecrets.add(path)
+        } else if readers & Self.others != 0 {
+            hasPublicFile = true
+        } else {
+            restricted.add(path)
+            if readers == 0 { ownerOnly.add(path) }
         }
     }
 }

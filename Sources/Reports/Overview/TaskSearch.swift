@@ -3,7 +3,7 @@ package import Table
 
 /// The criteria that select tasks for a task list.
 ///
-/// A search uses only the fields that every access role may see, so results leak no private data.
+/// A search uses only what its viewer may see, so its results leak nothing.
 package struct TaskSearch: Hashable, Sendable {
     /// The states to match.
     package var states = Set(TaskState.allCases)
@@ -22,6 +22,8 @@ package struct TaskSearch: Hashable, Sendable {
     /// Search words; each must occur in the name, command, labels, submitter or node, or be a
     /// prefix of the state, or a prefix or suffix of the ID (ignoring ASCII case).
     package var words: [String] = []
+    /// The only submitter whose arguments are searched, in UTF-8; `nil` searches everyone's.
+    package var viewer: [UInt8]?
 
     /// A task that was found.
     package struct Match: Sendable {
@@ -49,7 +51,7 @@ package struct TaskSearch: Hashable, Sendable {
 
     /// The matching tasks and arrays, in order of submission.
     package func matches(in table: TableSnapshot) -> [Match] {
-        let terms = words.map { SearchTerm($0, names: table.names) }
+        let terms = words.map { SearchTerm($0, for: viewer, names: table.names) }
         let nodes = node.map(table.nodes(named:))
         let ownersOnNodes = nodes.map { TaskSearch.owners(on: $0, in: table) } ?? []
         let hasStates = states.count < TaskState.allCases.count
@@ -111,11 +113,13 @@ package struct TaskSearch: Hashable, Sendable {
 private struct SearchTerm {
     /// The word in lower case.
     private let bytes: [UInt8]
+    private let viewer: [UInt8]?
     private let pattern: TaskIDPattern?
     private var states: [TaskState] = []
     private var nodes: Set<NodeID> = []
 
-    init(_ word: String, names: [NodeID: String]) {
+    init(_ word: String, for viewer: [UInt8]?, names: [NodeID: String]) {
+        self.viewer = viewer
         bytes = word.utf8.map(SearchTerm.lowercased)
         pattern = TaskIDPattern(word)
         states = TaskState.allCases.filter { $0.rawValue.utf8.starts(with: bytes) }
@@ -131,6 +135,9 @@ private struct SearchTerm {
         if let name = spec.name, occurs(in: name) { return true }
         if let submitter = spec.submitter, occurs(in: submitter) { return true }
         for label in spec.labels where occurs(in: label) { return true }
+        if let viewer, spec.submitter?.utf8.elementsEqual(viewer) != true {
+            return occurs(in: spec.publicProgram, firstBytes: TaskSearch.commandSizeBytesMax)
+        }
         var budget = TaskSearch.commandSizeBytesMax
         for argument in spec.command {
             if occurs(in: argument, firstBytes: budget) { return true }

@@ -39,8 +39,7 @@ package struct DependencyReport {
                 : parent?.outcome.map { dependency.condition.isMet(by: $0.kind) }
             return DependencyStatus(
                 dependency: dependency, parentState: parent.map(arrays.state),
-                isMet: isMet ?? wasMet, parentName: parent?.spec.name,
-                parentCommand: parent?.spec.command)
+                isMet: isMet ?? wasMet)
         }
     }
 
@@ -117,8 +116,4 @@ package struct DependencyStatus: Hashable, Sendable {
     package var parentState: TaskState?
     /// Whether the parent's committed outcome lets the task start.
     package var isMet: Bool
-    /// The parent's name, if it has one.
-    package var parentName: String?
-    /// The parent's command; `nil` when this node does not know the parent.
-    package var parentCommand: [String]?
 }

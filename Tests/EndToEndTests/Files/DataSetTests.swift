@@ -10,10 +10,12 @@ struct DataSetTests {
     private static let tasks = ["runs_on_a_set", "leaves_local_data_at_home", "keeps_versions"]
     private static let transfers = [
         "gets_a_set", "refuses_before_an_upload", "says_what_it_leaves_out",
-        "keeps_logins_at_home", "refuses_a_growing_file",
+        "keeps_logins_at_home", "refuses_private_files", "refuses_a_growing_file",
     ]
 
-    @Test(.needs("git")) func `sets are stored on two nodes, and used on any`() async throws {
+    @Test(.needs("git"), .needs("strace")) func `sets are stored on two nodes, and used on any`()
+        async throws
+    {
         try await TestCluster.run(of: 3) {
             try await $0.play(Self.tasks + Self.transfers, of: ["Home", "Data"])
         }

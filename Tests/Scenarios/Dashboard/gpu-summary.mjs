@@ -155,9 +155,9 @@ export async function showsRealHolders(page, guest, { api, submit, reaches, prog
     ids.push(await submit("pair", "sleep 600", { nodes: 2, gpus: 1, cpus: 0.1 }));
     await reaches(ids[0], "running");
     ids.push(await submit(undefined, "sleep 600", { gpus: 1, cpus: 0.1, array: { indices: "1-5", chunk: 1 } }));
-    for (const viewer of [page, guest]) {
+    for (const [viewer, command] of [[page, "sh -c sleep 600"], [guest, "sh"]]) {
       await answers(viewer, "No GPU is free 4 held Held by root 4", "Queued 3 tasks for GPUs: root 3",
-        "root pair 2 GPUs on 2 nodes root sh -c sleep 600 2 GPUs on 2 nodes");
+        `root pair 2 GPUs on 2 nodes root ${command} 2 GPUs on 2 nodes`);
     }
     await page.shows(".node-list", /GPUs Cores Memory Action node1 .* 2 of 2 0 free/);
   });

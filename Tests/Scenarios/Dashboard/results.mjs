@@ -68,6 +68,10 @@ async function showsASweep(page, ids, { api, submit, reaches, program }) {
     await page.shows("main .callout", `Retried as ${ids.retry.slice(-12)} complete`);
     await page.go("");
     await page.shows(FAILURES, /^Failures (?!.*tune)/);
+    const { tasks } = await api("/v1/overview");
+    for (const part of [".tiles", FAILURES]) {
+      await page.shows(part, new RegExp(`Fail\\w+ ([\\d,]+ )?${tasks.failed + tasks.lost} tasks`));
+    }
   });
 }
 

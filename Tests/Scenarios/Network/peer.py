@@ -149,7 +149,20 @@ def last_words() -> None:
         assert sum(map(len, pieces(link))) == 8 * MIB
 
 
-checks: list[Callable[[], None]] = [node, many, crowd, half_closed, stalled, reset, last_words]
+def as_user() -> None:
+    """Connects to a host as a Unix user, and prints the node's name unless it is refused."""
+    host, reply = sys.argv[3], b""
+    family = socket.AF_INET6 if ":" in host else socket.AF_INET
+    os.setuid(int(sys.argv[4]))
+    with socket.socket(family) as link, contextlib.suppress(ConnectionError):
+        link.connect((host, int(sys.argv[2])))
+        link.sendall(b"node\n")
+        reply = b"".join(pieces(link))
+    print(reply.decode())
+
+
+checks: list[Callable[[], None]]
+checks = [node, many, crowd, half_closed, stalled, reset, last_words, as_user]
 if sys.argv[1] == "serve":
     serve(sys.argv[2], int(sys.argv[3]))
 else:

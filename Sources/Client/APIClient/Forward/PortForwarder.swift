@@ -6,8 +6,10 @@ import NIOPosix
 import OperatingSystem
 import Splice
 
-/// Listens on loopback ports, and forwards each connection to a task once the task is running,
+/// Listens on local ports, and forwards each connection to a task once the task is running,
 /// whichever node runs it.
+///
+/// A port without an address of the user's choice is on loopback, and takes only this user's connections.
 package final class PortForwarder: Sendable {
     private let node: Connection
     private let rank: Int?
@@ -39,9 +41,17 @@ package final class PortForwarder: Sendable {
         var opened: [PortMapping] = []
         for var mapping in mappings {
             let isChosen = mapping.local != 0
-            mapping.local = try await listen(on: "127.0.0.1", mapping)
+            let host = mapping.address ?? PortMapping.loopback
+            mapping.local = try await listen(on: host, mapping)
             // Bind ::1 too: browsers try it first for localhost, and could reach another program.
-            _ = try await listen(on: "::1", mapping) { isChosen && $0 == EADDRINUSE }
+            if host == PortMapping.loopback {
+                _ = try await listen(on: "::1", mapping) { isChosen && $0 == EADDRINUSE }
+            }
+            if mapping.address != nil {
+                Output.notice(
+                    "everyone who reaches \(mapping.text(on: host)) can connect; without an "
+                        + "address, only you can")
+            }
             opened.append(mapping)
         }
         return opened
@@ -57,6 +67,7 @@ package final class PortForwarder: Sendable {
                 .childChannelOption(.allowRemoteHalfClosure, value: true)
                 .childChannelInitializer { [self] channel in
                     channel.eventLoop.makeCompletedFuture {
+                        if mapping.address == nil { try checkUser(of: channel, for: mapping) }
                         try accept(channel, for: mapping.remote)
                     }
                 }
@@ -64,12 +75,27 @@ package final class PortForwarder: Sendable {
             return UInt16(listener.localAddress?.port ?? 0)
         } catch let error as IOError {
             guard isFatal(error.errnoCode) else { return mapping.local }
-            let address = host.contains(":") ? "[\(host)]" : host
+            let cure =
+                error.errnoCode == EADDRNOTAVAIL
+                ? "name an address of this machine"
+                : "choose another local port with LOCAL:\(mapping.remote), or any free one with "
+                    + "0:\(mapping.remote)"
             throw InvalidInput(
-                "cannot listen on \(address):\(mapping.local): "
-                    + "\(errorText(error.errnoCode)); choose another local port "
-                    + "with LOCAL:\(mapping.remote), or any free one with 0:\(mapping.remote)")
+                "cannot listen on \(mapping.text(on: host)): \(errorText(error.errnoCode)); \(cure)"
+            )
         }
+    }
+
+    /// Refuses a connection unless it comes from the user who runs the client.
+    private func checkUser(of channel: any NIOCore.Channel, for mapping: PortMapping) throws {
+        let user = LoopbackPeer.user(of: channel)
+        guard user != geteuid() else { return }
+        let port = channel.localAddress?.port ?? 0
+        connections.report(
+            "refused a connection of \(user.map { "UID \($0)" } ?? "an unknown user") to port "
+                + "\(port); to let in all users of this machine, forward "
+                + "\(PortMapping.loopback):\(port):\(mapping.remote)")
+        throw ChannelError.ioOnClosedChannel
     }
 
     private func accept(_ channel: any NIOCore.Channel, for port: UInt16) throws {

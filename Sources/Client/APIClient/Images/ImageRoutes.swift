@@ -16,8 +16,10 @@ extension Connection {
     package func images() async throws -> [ImageView] { try await call(.GET, APIPaths.images) }
 
     /// Imports a local archive or directory, with a progress bar.
-    package func importImage(at file: String, as name: String) async throws -> ImageView {
-        let path = try Self.path(ofImage: name)
+    package func importImage(at file: String, as name: String, publishesPrivate: Bool) async throws
+        -> ImageView
+    {
+        let path = try Self.path(ofImage: name) + (publishesPrivate ? "&publish_private=true" : "")
         let source = try ImportSource(file)
         defer { source.progress.finish() }
         return try await upload(

@@ -102,11 +102,14 @@ struct DataPutCommand: AsyncParsableCommand {
         false
     @Flag(help: "Store files that are still being appended to, as far as they were read.")
     var allowGrowth = false
+    @Flag(help: "Store files that others may not read here, or that are named like keys, too.")
+    var publishPrivate = false
     @Flag(help: "Replace another user's data set. Needs the role admin.") var force = false
 
     func run() async throws {
         var upload = try DataUpload(name, from: path, followsLinks: followLinks, common.connection)
         (upload.force, upload.allowsGrowth) = (force, allowGrowth)
+        upload.publishesPrivate = publishPrivate
         let label = "\(name)@\(try await upload.run().version)"
         await DataCommand.noteSchedules(using: "\(name)@", except: label, try common.connection)
         Output.line(label)

@@ -66,8 +66,8 @@ struct ImageImportCommand: AsyncParsableCommand {
             layout or 'docker save' output, or a directory with a root file system or an OCI \
             layout. If it contains several images, the name selects one.
 
-            Waits until a second node has a copy, then prints the image's digest. Other nodes \
-            fetch the image when they need it.
+            All users of the cluster can read the image. Waits until a second node has a copy, then \
+            prints the image's digest. Other nodes fetch the image when they need it.
 
             Example:
               client image import app.tar app:1.0
@@ -76,9 +76,12 @@ struct ImageImportCommand: AsyncParsableCommand {
     @OptionGroup var common: CommonOptions
     @Argument(help: "Archive or directory to import.") var path: String
     @Argument(help: "Name for the image: NAME or NAME:TAG.") var name: String
+    @Flag(help: "Import an image that has private files, such as a key of mode 600.")
+    var publishPrivate = false
 
     func run() async throws {
-        let image = try await common.connection.importImage(at: path, as: name)
+        let image = try await common.connection.importImage(
+            at: path, as: name, publishesPrivate: publishPrivate)
         Output.notice(image.notice)
         Output.line(image.digest)
     }

@@ -94,10 +94,7 @@ final class DashboardProxy: Sendable {
                 .init(status: .payloadTooLarge, code: "too_large", message: text))
         }
         let verdict = gate.withLock { gate in
-            gate.judge(request.head, at: .now) {
-                guard channel.remoteAddress?.ipAddress == Self.host else { return nil }
-                return channel.remoteAddress?.port.flatMap { LoopbackPeer.user(from: $0, to: port) }
-            }
+            gate.judge(request.head, at: .now) { LoopbackPeer.user(of: channel) }
         }
         switch verdict {
         case .refuse(let refusal): try await response.refuse(refusal)

@@ -73,8 +73,8 @@ struct RunCommand: SubmittingCommand {
     @Option(
         name: [.customShort("p"), .long],
         help: ArgumentHelp(
-            "Forward a port on this machine's loopback address to the task, as 'client forward' "
-                + "does. Repeatable.", valueName: "[local:]port"))
+            "Forward a local port to the task, as 'client forward' does: for you alone, unless you "
+                + "name an address. Repeatable.", valueName: "[[address:]local:]port"))
     var publish: [String] = []
     @Option(
         help: ArgumentHelp(

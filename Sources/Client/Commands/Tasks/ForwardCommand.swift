@@ -14,6 +14,9 @@ struct ForwardCommand: AsyncParsableCommand {
             program in the task that listens on 127.0.0.1, ::1 or all addresses. The task needs no \
             network. Prints one URL for each port, and runs until the task ends or you press Ctrl-C.
 
+            Only your own Unix user can connect. With an address before the ports, everyone who \
+            reaches that address can.
+
             Connections wait while the task is queued. If the task moves to another node, new \
             connections go there. In a task with --nodes they go to rank 0 unless --rank names \
             another. For a task of 'client run --sync', edits and results go both ways meanwhile.
@@ -21,6 +24,7 @@ struct ForwardCommand: AsyncParsableCommand {
             Examples:
               client forward train 6006
               client forward train 16006:6006 0:8888
+              client forward train 0.0.0.0:6006:6006
             """)
 
     @OptionGroup var common: CommonOptions
@@ -30,7 +34,7 @@ struct ForwardCommand: AsyncParsableCommand {
     @Argument(
         help: ArgumentHelp(
             "Port in the task, after the local port if that differs. Local port 0 is any free one.",
-            valueName: "[local:]port"))
+            valueName: "[[address:]local:]port"))
     var ports: [String]
 
     func validate() throws {

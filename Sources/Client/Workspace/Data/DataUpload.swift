@@ -12,10 +12,13 @@ package struct DataUpload: Sendable {
     package var force = false
     /// Whether files that are still being written are stored as far as they were read.
     package var allowsGrowth = false
+    /// Whether files that look private are stored too.
+    package var publishesPrivate = false
 
     private let name: String
     private let source: PackSource
     private let api: BlobAPI
+    private let creationMask: mode_t
 
     /// The maximum number of tries; an upload is retried if files change or the node loses blobs.
     private static let attemptsMax = 3
@@ -36,6 +39,8 @@ package struct DataUpload: Sendable {
         source.omittedPaths = [try TreePath(".git")]
         source.omitsGitSecrets = true
         (self.name, self.source, api) = (name, source, BlobAPI(node))
+        creationMask = umask(0o077)
+        umask(creationMask)
     }
 
     /// Uploads the data set, registers its name, replicates it, and reports the outcome.
@@ -116,9 +121,7 @@ package struct DataUpload: Sendable {
             let plan = try await api.check(
                 data: name,
                 DataCheck(sizeBytes: files.total.sizeBytes, newBytes: files.newSizeBytes))
-            if attempt == 1 {
-                (plan.notices + notices(about: files.privateFiles)).forEach(Output.notice)
-            }
+            if attempt == 1 { plan.notices.forEach(Output.notice) }
             let bar = ProgressBar("uploading", totalBytes: files.total.sizeBytes)
             defer { bar.finish() }
             let result = try await TreeUpload.pack([source], into: BlobUploader(api), bar) {
@@ -148,7 +151,9 @@ package struct DataUpload: Sendable {
             var options = PackOptions()
             Self.configure(&options, cache, present: present)
             options.progress = { bar.update(doneBytes: $0.sizeBytes) }
-            return try SharedUploadPlan(of: [source], options: options)
+            let files = try SharedUploadPlan(of: [source], options: options)
+            if !publishesPrivate { try refuse(files.privateFiles) }
+            return files
         }
     }
 
@@ -178,24 +183,20 @@ package struct DataUpload: Sendable {
         }
     }
 
-    /// Names the private files that the set makes public.
-    private func notices(about files: PrivateFiles) -> [String] {
-        func listed(_ sample: PrivateFiles.Sample) -> String {
-            sample.paths.map { FileTreeError.quoted("\($0)") }.listed(of: sample.count)
+    /// Fails, and names them, if the set would make private files public.
+    private func refuse(_ files: PrivateFiles) throws {
+        func listed(_ sample: PrivateFiles.Sample) -> String? {
+            sample.paths.map { FileTreeError.quoted("\($0)") }.listed(of: sample.count).nonEmpty
         }
-        var causes: [String] = []
-        if files.likelySecrets.count > 0 {
-            causes.append("\(listed(files.likelySecrets)) may hold passwords or keys")
-        }
-        if files.ownerOnly.count > 0 {
-            let subject = files.areAllOwnerOnly ? "the files" : listed(files.ownerOnly)
-            causes.append("only the owner can read \(subject) here")
-        }
-        guard !causes.isEmpty else { return [] }
-        return [
-            "\(causes.joined(separator: ", and ")), but all users can read the set; if that gives "
-                + "away a secret, run 'client data rm \(name)', and put the set again without it"
-        ]
+        let causes = [
+            listed(files.likelySecrets).map { "\($0) may hold passwords or keys" },
+            listed(files.closed(despite: creationMask)).map { "others may not read \($0) here" },
+        ].compactMap { $0 }
+        guard !causes.isEmpty else { return }
+        throw ClientFailure(
+            "data put: all users of the cluster can read a set, but "
+                + "\(causes.joined(separator: ", and ")); move such files out of the set, or add "
+                + "--publish-private")
     }
 
     private func noteOmissions(_ result: PackResult, _ files: SharedUploadPlan) {

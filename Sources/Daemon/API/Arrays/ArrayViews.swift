@@ -106,14 +106,16 @@ extension TaskStatus {
     var mayHaveOutput: Bool { state != .complete || outputs.log != nil || outputs.isLogUnstored }
 }
 
-extension DependencyStatusView {
-    /// What the API shows of a dependency.
-    init(_ status: DependencyStatus) {
-        self.init(
-            task: "\(status.dependency.parent)", condition: status.dependency.condition.name,
-            upload: status.dependency.upload,
-            state: status.parentState.map { RunState($0.rawValue) },
-            met: status.isMet, name: status.parentName,
-            command: status.parentName == nil ? status.parentCommand?.commandStart : nil)
+extension Node {
+    /// What the API shows of a task's dependencies, whose parents may be other users' tasks.
+    func dependencies(of task: TaskStatus, for caller: Caller) -> [DependencyStatusView] {
+        task.dependencies.map { status in
+            let parent = spec(of: status.dependency.parent)
+            return DependencyStatusView(
+                task: "\(status.dependency.parent)", condition: status.dependency.condition.name,
+                upload: status.dependency.upload,
+                state: status.parentState.map { RunState($0.rawValue) }, met: status.isMet,
+                name: parent?.name, command: parent?.name == nil ? parent.map(caller.title) : nil)
+        }
     }
 }

@@ -31,10 +31,12 @@ struct DependentController: Sendable {
         var views: [TaskView] = []
         for start in stride(from: 0, to: ids.count, by: Node.listedMax) {
             let batch = ids[start...].prefix(Node.listedMax)
-            for status in try await driver.read({ node in batch.compactMap { node.task($0) } }) {
-                var view = TaskView(listed: status)
-                view.dependencies = status.dependencies.map(DependencyStatusView.init)
-                views.append(view.shown(to: context.caller))
+            views += try await driver.read { [caller = context.caller] node in
+                batch.compactMap { node.task($0) }.map { status in
+                    var view = TaskView(listed: status)
+                    view.dependencies = node.dependencies(of: status, for: caller)
+                    return view.shown(to: caller, of: status.spec)
+                }
             }
         }
         return try .json(views)

@@ -37,18 +37,21 @@ struct TaskController: Sendable {
         let limit = min(.seconds(min(seconds, 3_600)), Self.waitMax)
         let subject = try await finder.subject(of: context)
         var view: TaskView
+        let spec: TaskSpec
         switch subject {
         case .task(let id), .array(let id):
             guard let task = try await end(of: id, waitAtMost: limit) else {
                 throw Refusal.noTask(context.id)
             }
-            view = try await self.view(of: task)
+            spec = task.spec
+            view = try await self.view(of: task, for: context.caller)
         case .member(let member):
             // Wait until the array member's chunk has ended and its outputs are copied.
             let chunk = try await driver.chunk(member.chunk, waitAtMost: limit) { $0.isFinal }
             guard let chunk else { throw Refusal.removed(member.chunk.array) }
             let task = await member.status(in: chunk, driver)
-            view = try await self.view(of: task).naming(member)
+            spec = task.spec
+            view = try await self.view(of: task, for: context.caller).naming(member)
             if let entries = task.spec.chunk?.entries {
                 view.member?.entry = await trees.entry(member.index, in: entries.digest)
             } else {
@@ -64,12 +67,12 @@ struct TaskController: Sendable {
         if view.waiting != nil, try context.query.flag("forecast") {
             view.waiting = try await addingLatestStart(to: view.waiting, of: subject)
         }
-        return try .json(view.shown(to: context.caller))
+        return try .json(view.shown(to: context.caller, of: spec))
     }
 
     /// The full view, for single-task replies.
-    private func view(of task: TaskStatus) async throws -> TaskView {
-        var view = TaskView(whole: task)
+    private func view(of task: TaskStatus, for caller: Caller) async throws -> TaskView {
+        var view = try await TaskView(whole: task, for: caller, driver)
         view.checkpoint?.ageSeconds = task.checkpoint.map {
             max((NodeDriver.wallTime - $0.time) / .seconds(1), 0)
         }

@@ -20,7 +20,7 @@ struct TaskListController: Sendable {
     }
 
     func list(_ context: APIContext) async throws -> Response {
-        let selection = try TaskSelection(context.request)
+        let selection = try TaskSelection(context.request, by: context.caller)
         let writer = TaskListWriter(for: context)
         let listing = TaskListing(
             selection.search, isBrief: writer.isBrief, explains: try context.query.flag("reasons"))

@@ -39,7 +39,8 @@ struct TaskListWriter: Sendable {
             view.waiting = wait.map { WaitView($0) }
             var json = ByteBuffer(string: mediaType == Self.jsonArray ? separator : "")
             try json.write(
-                json: view.shown(to: caller), ending: mediaType == Self.jsonArray ? "" : "\n")
+                json: view.shown(to: caller, of: task.spec),
+                ending: mediaType == Self.jsonArray ? "" : "\n")
             bytes.append(contentsOf: json.readableBytesView)
             separator = ","
         }
@@ -64,7 +65,8 @@ struct TaskListWriter: Sendable {
         -> TaskBrief
     {
         var task = TaskBrief(id: id.description, state: state)
-        (task.submitter, task.name, task.program) = (spec.submitter, spec.name, spec.command.first)
+        (task.submitter, task.name) = (spec.submitter, spec.name)
+        task.program = caller.command(of: spec).first
         (task.priority, task.timeoutSeconds) = (spec.priority, spec.timeLimit?.seconds)
         (task.labels, task.waitKind) = (spec.labels, wait?.rawValue)
         task.isHeld = spec.isHeld && !task.isTerminal

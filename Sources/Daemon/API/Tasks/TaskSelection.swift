@@ -28,7 +28,7 @@ struct TaskSelection: Hashable, Sendable {
     private static let sharedCountMax = 1_000
 
     /// Reads a request's parameters.
-    init(_ request: Request) throws {
+    init(_ request: Request, by caller: Caller) throws {
         let parameters = request.uri.queryParameters
         search.states = try TaskSelection.states(in: parameters)
         search.filter = TaskFilter(
@@ -40,6 +40,7 @@ struct TaskSelection: Hashable, Sendable {
         search.isUnfetched = try parameters.flag("unfetched")
         search.isUnresolved = try parameters.flag("unresolved")
         search.words = try TaskSelection.words(in: request.formParameters.get("search") ?? "")
+        if !search.words.isEmpty { search.viewer = caller.viewer }
         window = try TaskWindow(now: NodeDriver.wallTime) { parameters.get($0) }
         isNewestFirst = try parameters.choice("order", "newest", or: "oldest") ?? false
         keepsOldest = try parameters.choice("keep", "oldest", or: "newest") ?? false

@@ -27,8 +27,8 @@ struct UpdateController: Sendable {
         guard let effects = try await effects(of: update, on: [id])[id],
             let task = try await driver.read({ $0.task(id) })
         else { throw Refusal.noTask(context.id) }
-        return try .json(
-            UpdateReply(task: TaskView(whole: task).shown(to: caller), effects: effects))
+        let view = try await TaskView(whole: task, for: caller, driver)
+        return try .json(UpdateReply(task: view.shown(to: caller, of: task.spec), effects: effects))
     }
 
     /// Updates many tasks; one that is refused does not stop the others.

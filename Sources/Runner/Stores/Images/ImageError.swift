@@ -17,6 +17,8 @@ package struct ImageError: Error, Hashable, Sendable, CustomStringConvertible {
         package static let malformed = Code("malformed")
         /// An archive has paths that escape its root.
         package static let unsafePath = Code("unsafe_path")
+        /// An image has files that not all of its users may read.
+        package static let privateFiles = Code("private_files")
         /// There is nothing in the input.
         package static let empty = Code("empty")
         /// The input ends too early.

@@ -14,23 +14,28 @@ extension ImageStore {
     ///   - path: A file or directory; it must not change meanwhile.
     ///   - name: The image's name; it also selects among several images in the source.
     ///   - architectures: Those that the image may have, best first; by default this machine's.
+    ///   - refusesPrivate: Whether an image with `PrivateEntries` is refused.
     /// - Returns: The image's digest, when all of it is on disk.
     /// - Throws: `.notFound`, `.notAnImage`, `.unsafePath`, `.empty`, `.truncated`, `.corrupt`,
-    ///   `.tooLarge`, `.otherPlatform`, `.missingProgram`, `.noSpace`; nothing is left behind.
+    ///   `.tooLarge`, `.otherPlatform`, `.missingProgram`, `.noSpace`, `.privateFiles`; nothing is
+    ///   left behind.
     package func `import`(
-        _ path: String, as name: ImageName, for architectures: [Architecture] = []
+        _ path: String, as name: ImageName, for architectures: [Architecture] = [],
+        refusesPrivate: Bool = false
     ) async throws(ImageError)
         -> ImageDigest
     {
         try await perform(on: intake) { [self] () throws(ImageError) in
             try withWork { (work) throws(ImageError) in
-                try importNow(path, as: name, for: Platform(architectures), in: work)
+                let wish = ImportWish(
+                    name: name, platform: Platform(architectures), refusesPrivate: refusesPrivate)
+                return try importNow(path, wish, in: work)
             }
         }
     }
 
     private func importNow(
-        _ path: String, as name: ImageName, for platform: Platform, in work: String
+        _ path: String, _ wish: ImportWish, in work: String
     ) throws(ImageError) -> ImageDigest {
         guard let status = Files.target(path) else {
             guard errno == ENOENT else { throw .system("read", path) }
@@ -39,10 +44,10 @@ extension ImageStore {
         switch status.st_mode & S_IFMT {
         case S_IFDIR:
             if Files.exists("\(path)/oci-layout"), Files.exists("\(path)/index.json") {
-                return try importLayout(at: path, as: name, for: platform, in: work, isOurs: false)
+                return try importLayout(at: path, wish, in: work, isOurs: false)
             }
-            return try importDirectory(path, as: name, for: platform, in: work)
-        case S_IFREG: return try importArchive(path, as: name, for: platform, in: work)
+            return try importDirectory(path, wish, in: work)
+        case S_IFREG: return try importArchive(path, wish, in: work)
         default:
             throw ImageError(.notAnImage, "\(path) is neither a file nor a directory")
         }
@@ -51,7 +56,7 @@ extension ImageStore {
     // MARK: A directory
 
     private func importDirectory(
-        _ path: String, as name: ImageName, for platform: Platform, in work: String
+        _ path: String, _ wish: ImportWish, in work: String
     ) throws(ImageError) -> ImageDigest {
         let tar = try tools.find("tar", package: "tar")
         let plain = "\(work)/layer.tar"
@@ -68,7 +73,7 @@ extension ImageStore {
         )
         let scan = try ArchiveScan(stream, needsEnd: true, limits: limits)
         guard !scan.isEmpty else { throw ImageError(.empty, "\(path) is an empty directory") }
-        return try makeImage(ofPlain: plain, scan, as: name, for: platform, in: work)
+        return try makeImage(ofPlain: plain, scan, wish, in: work)
     }
 
     // MARK: An archive
@@ -77,7 +82,7 @@ extension ImageStore {
     private static let archiveCopy = "layer.copy"
 
     private func importArchive(
-        _ path: String, as name: ImageName, for platform: Platform, in work: String
+        _ path: String, _ wish: ImportWish, in work: String
     ) throws(ImageError) -> ImageDigest {
         let compression = try compression(of: path)
         let copy = "\(work)/\(ImageStore.archiveCopy)"
@@ -100,20 +105,20 @@ extension ImageStore {
         switch scan.kind {
         case .rootFileSystem:
             guard let layer = copied else {
-                return try makeImage(ofPlain: copy, scan, as: name, for: platform, in: work)
+                return try makeImage(ofPlain: copy, scan, wish, in: work)
             }
-            return try makeImage(of: copy, layer, scan, as: name, for: platform, in: work)
+            return try makeImage(of: copy, layer, scan, wish, in: work)
         case .layout:
             let layout = "\(work)/layout"
             try unpackLayout(copy, compression == .gzip ? .gzip : .none, to: layout, subject: path)
-            return try importLayout(at: layout, as: name, for: platform, in: work, isOurs: true)
+            return try importLayout(at: layout, wish, in: work, isOurs: true)
         case .dockerArchive:
-            let position = try ImageChoice.position(inSaved: scan.savedManifest, of: name)
+            let position = try ImageChoice.position(inSaved: scan.savedManifest, of: wish.name)
             if compression == .gzip { try decompressInPlace(copy, subject: path) }
             let skopeo = try Skopeo(tools, in: work, subject: path, limits: limits)
             try skopeo.copy(from: "docker-archive:\(ImageStore.archiveCopy):@\(position)")
             return try importLayout(
-                at: skopeo.layout, as: name, for: platform, in: work, isOurs: true)
+                at: skopeo.layout, wish, in: work, isOurs: true)
         }
     }
 
@@ -164,7 +169,7 @@ extension ImageStore {
     // MARK: One layer
 
     private func makeImage(
-        ofPlain plain: String, _ scan: ArchiveScan, as name: ImageName, for platform: Platform,
+        ofPlain plain: String, _ scan: ArchiveScan, _ wish: ImportWish,
         in work: String
     ) throws(ImageError) -> ImageDigest {
         let gzip = try tools.find("gzip", package: "gzip")
@@ -177,13 +182,15 @@ extension ImageStore {
             failure: .failed, until: deadline)
         let digest = try stream.finish(sizeBytesMax: limits.blobSizeBytesMax)
         let layer = BlobDescriptor(digest: digest, sizeBytes: stream.countBytes)
-        return try makeImage(of: packed, layer, scan, as: name, for: platform, in: work)
+        return try makeImage(of: packed, layer, scan, wish, in: work)
     }
 
     private func makeImage(
-        of file: String, _ layer: BlobDescriptor, _ scan: ArchiveScan, as name: ImageName,
-        for platform: Platform, in work: String
+        of file: String, _ layer: BlobDescriptor, _ scan: ArchiveScan, _ wish: ImportWish,
+        in work: String
     ) throws(ImageError) -> ImageDigest {
+        if wish.refusesPrivate { try scan.privateEntries.check() }
+        let platform = wish.platform
         let architecture =
             scan.architecture.flatMap { platform.accepts($0) ? $0 : nil } ?? platform.preferred
         let text =
@@ -197,7 +204,7 @@ extension ImageStore {
         parts.files[layer.digest] = file
         parts.files[described.digest] = "\(work)/configuration"
         try Files.put(configuration, at: "\(work)/configuration")
-        return try commit(parts, as: name, in: work)
+        return try commit(parts, as: wish.name, in: work)
     }
 
     /// Adds an image's verified parts to the store, atomically with respect to removals.
@@ -231,6 +238,13 @@ extension ImageStore {
     }
 }
 
+/// What an import asks for.
+struct ImportWish {
+    let name: ImageName
+    let platform: Platform
+    var refusesPrivate = false
+}
+
 /// The parts of an image that are not in the store yet.
 struct ImageParts {
     var manifest: [UInt8]
@@ -255,6 +269,8 @@ struct ArchiveScan {
     private(set) var digest: ImageDigest
     /// The content of `manifest.json`, unless it is larger than a manifest may be.
     private(set) var savedManifest: [UInt8] = []
+    /// What is private, if the archive is a root file system.
+    private(set) var privateEntries = PrivateEntries()
     /// The architectures of the first ELF programs.
     private var programs: [Architecture] = []
 
@@ -285,6 +301,7 @@ struct ArchiveScan {
             }
             guard !entry.path.isEmpty else { continue }
             isEmpty = false
+            try privateEntries.add(entry, &tar)
             let first = Array(entry.path.prefix { $0 != 0x2F })
             if !ArchiveScan.isOfDockerArchive(first) { hasOddEntries = true }
             if ArchiveScan.marks.contains(first) { top.insert(first) }

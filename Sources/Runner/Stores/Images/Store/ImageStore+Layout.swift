@@ -12,13 +12,14 @@ extension ImageStore {
     ///
     /// If `isOurs`, the layout's files may be moved instead of copied.
     func importLayout(
-        at path: String, as name: ImageName?, for platform: Platform, in work: String, isOurs: Bool
+        at path: String, _ wish: ImportWish, in work: String, isOurs: Bool
     ) throws(ImageError) -> ImageDigest {
+        let (name, platform) = (wish.name, wish.platform)
         let layout = LayoutDirectory(path: path, limits: limits)
         guard
             let index = Files.readInside(path, "index.json", limit: limits.manifestSizeBytesMax + 1)
         else { throw ImageError(.notAnImage, "\(path) has no index.json") }
-        let tag = name?.tag ?? "latest"
+        let tag = name.tag
         var chosen = try ImageIndex(index, limits: limits).choose(tag: tag, of: name, for: platform)
         for _ in 0..<ImageStore.indexDepthMax where chosen.isIndex {
             let bytes = try layout.read(chosen.blob, sizeBytesMax: limits.manifestSizeBytesMax)
@@ -39,7 +40,27 @@ extension ImageStore {
         }
         try readConfiguration(of: manifest, from: parts.files[manifest.configuration.digest])
             .checkPlatform(platform)
+        if wish.refusesPrivate { try privateEntries(in: manifest, parts).check() }
         return try commit(parts, as: name, in: work)
+    }
+
+    /// Reads all layers, whether they are among `parts` or in the store.
+    private func privateEntries(in manifest: ImageManifest, _ parts: ImageParts) throws(ImageError)
+        -> PrivateEntries
+    {
+        var entries = PrivateEntries()
+        for digest in manifest.layers.map(\.blob.digest) {
+            let path = parts.files[digest] ?? blobs.images.path(of: digest)
+            let stream = try decompressed(
+                path, try compression(of: path), subject: "layer \(digest)")
+            do throws(ImageError) {
+                try entries.add(layer: stream, limits: limits)
+            } catch {
+                // An image with a truncated layer cannot be unpacked, which its tasks report.
+                guard error.code == .truncated else { throw error }
+            }
+        }
+        return entries
     }
 
     /// The architecture of a stored image; this machine's if the image names none.

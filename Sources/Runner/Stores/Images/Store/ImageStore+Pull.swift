@@ -72,9 +72,9 @@ extension ImageStore {
                 try pull.fetch(
                     reference.name,
                     from: reference.repositories(defaultRegistry: access.defaultRegistry))
-                return try importLayout(
-                    at: skopeo.layout, as: name ?? reference.name, for: Platform(architectures),
-                    in: work, isOurs: true)
+                let wish = ImportWish(
+                    name: name ?? reference.name, platform: Platform(architectures))
+                return try importLayout(at: skopeo.layout, wish, in: work, isOurs: true)
             }
         }
     }
