@@ -16,7 +16,7 @@ MAGPIE_PACKAGES=(
 MAGPIE_TEST_PACKAGES=(
     patchelf
     podman uidmap slirp4netns chromium dnsmasq-base curl:curl zsh:zsh fish:fish
-    python3:python3 python3-venv nodejs:node runc:runc make:make git:git e2fsprogs
+    python3:python3 python3-venv nodejs:node runc:runc make:make git:git git-lfs e2fsprogs
     openssh-server openssh-client tcsh jq:jq acl:setfacl exfat-fuse exfatprogs
 )
 # The same for the slow tests.

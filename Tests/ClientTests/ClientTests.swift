@@ -4,7 +4,6 @@ import ControlAPI
 import Foundation
 import Glibc
 import NIOHTTP1
-import Secrets
 import TestSupport
 import Testing
 
@@ -115,38 +114,6 @@ import Testing
             try EnvironmentVariables.taken(from: ["BAD"]) { here[$0] }
         }
         #expect(error?.cause.contains("BAD") == true)
-    }
-
-    @Test func `an environment file is read as docker reads it`() throws {
-        let text = "\u{FEFF}A=1\r\n\n  # no\n\t B= b # c \nHOME\nNONE\n#C=1\nD=\nE=x=y"
-        let settings = try EnvironmentVariables.lines(TextFile(bytes: Array(text.utf8)), of: "f") {
-            name in
-            name == "HOME" ? Array("/h".utf8) : nil
-        }
-        #expect(settings == ["A=1", "B= b # c ", "HOME=/h", "D=", "E=x=y"])
-    }
-
-    struct BadFile: CustomTestStringConvertible, Sendable {
-        let bytes: [UInt8]
-        /// The expected start of the error message.
-        let words: String
-        var testDescription: String { words }
-    }
-
-    @Test(arguments: [
-        BadFile(
-            bytes: Array("A=1\n\nB=\u{E9}\n".utf8) + [0xE9], words: "f:4: the line is not UTF-8"),
-        BadFile(bytes: Array("A=1\n=2".utf8), words: "f:2: '' is not a valid variable name"),
-        BadFile(
-            bytes: Array("export A=1".utf8), words: "f:1: 'export A' is not a valid variable name"),
-        BadFile(
-            bytes: Array("#\nBAD".utf8), words: "f:2: the local value of BAD is not UTF-8"),
-    ])
-    func `an error in an environment file names its line`(row: BadFile) {
-        let error = #expect(throws: InvalidInput.self) {
-            try EnvironmentVariables.lines(TextFile(bytes: row.bytes), of: "f") { _ in [0xE9] }
-        }
-        #expect(error?.cause.hasPrefix(row.words) == true, "\(error as Any)")
     }
 
     @Test func `a missing environment file is reported with its option`() throws {

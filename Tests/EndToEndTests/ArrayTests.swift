@@ -88,7 +88,7 @@ struct ArrayTests {
             client list --name sweep | grep -F '[200 complete] ./sim.sh'
             """#),
         FileScenario(
-            "{} is the index, unless the command has its own use for it or reads the variable",
+            "{} is the index, unless the command has its own use for it",
             #"""
             for chunk in 1 2; do
                 [ "$(exits 0 client run --array 0,7,4000000 --chunk $chunk --keep-order echo {} | xargs)" = '0 7 4000000' ]
@@ -97,8 +97,10 @@ struct ArrayTests {
             [ "$(client run --array 3 sh -c 'echo "d={}" $0' {})" = 'd={} 3' ]
             [ "$(client run --array 3 find /dev/null -exec echo {} +)" = /dev/null ]
             printf '#!/bin/sh\necho $MAGPIE_ARRAY_INDEX $1\n' >fit; chmod +x fit
-            [ "$(exits 0 client run --array 3 ./fit {})" = '3 {}' ]; said 'stays as it is'
-            exits 0 client run --array 3 echo out/{}; said 'stays as it is in'
+            [ "$(client run --array 3 ./fit out/{})" = '3 out/3' ]
+            exits 125 client run --array 1-3 sh -c 'mkdir out; echo {} >out/{}.txt'
+            cure=$(sed -n 's/.*; write \(.*\) in its place.*/\1/p' "$OWN/errors")
+            client run --here --array 1-3 sh -c "mkdir out; echo $cure >out/$cure.txt"; holds out/2.txt 2
             """#),
         FileScenario(
             "entries stay text, and files come back without loss",

@@ -22,7 +22,7 @@ struct GitScratch {
             """)
     }
 
-    private var environment: [String: String] {
+    var environment: [String: String] {
         ["HOME": scratch["home"], "PATH": "/usr/bin:/bin", "GIT_CONFIG_NOSYSTEM": "1"]
     }
 

@@ -44,7 +44,8 @@ import Testing
             let named = PackSource(path: "\(path)/.git", destination: try TreePath(".git"))
             for (kind, top) in [git.here("local/\(folder)"), PackSource(path: path)].enumerated() {
                 try git.send(
-                    RepositoryUpload.completing([top, named]), to: "task/\(index)-\(kind)")
+                    RepositoryUpload.completing([top, named], environment: git.environment),
+                    to: "task/\(index)-\(kind)")
             }
         }
         #expect(try git.scratch.inventory("local") == before)
@@ -60,10 +61,33 @@ import Testing
             "for n in 0 2; do git -C task/$n-0 submodule -q update --init --recursive; done")
     }
 
+    @Test(arguments: [0, 1] as [UInt64])
+    func `the store of Git LFS goes with a project, up to its limit and without logs`(
+        excessBytes: UInt64
+    ) throws {
+        let git = try GitScratch()
+        try git.shell(
+            """
+            repo a; cd a/.git; mkdir -p lfs/objects lfs/logs; touch lfs/logs/1
+            truncate -s \(RepositoryUpload.lfsSizeBytesMax + excessBytes) lfs/objects/1
+            """)
+        let rules = try #require(git.here("a").ignoreContext)
+        let source = try #require(
+            RepositoryUpload.source(at: git.scratch["a/.git"], to: TreePath(".git"), in: rules))
+        var paths: [String] = []
+        try TreePacker.forEachFile(
+            of: RepositoryUpload.completing([source], environment: git.environment),
+            options: PackOptions()
+        ) { paths.append("\($0)") }
+        #expect(
+            paths.filter { $0.contains("lfs") } == (excessBytes == 0 ? [".git/lfs/objects/1"] : []))
+    }
+
     @Test func `a .git that leads nowhere is refused`() throws {
         let scratch = try Scratch()
         try scratch.shell("echo 'gitdir: ../moved' > .git")
         let named = PackSource(path: scratch[".git"], destination: try TreePath(".git"))
-        #expect(failure { try RepositoryUpload.completing([named]) } == .notFound)
+        let code = failure { try RepositoryUpload.completing([named], environment: [:]) }
+        #expect(code == .notFound)
     }
 }

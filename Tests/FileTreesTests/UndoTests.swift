@@ -159,12 +159,12 @@ import Testing
     {
         try trip.newJournal().locked {
             #expect(throws: CancellationError.self) {
-                try trip.newJournal().locked {
+                try trip.newJournal().locked { _ in
                     throw CancellationError()
                 } _: {
                 }
             }
-            try ChangeJournal(in: trip.journals).locked {
+            try ChangeJournal(in: trip.journals).locked { _ in
                 throw CancellationError()
             } _: {
             }

@@ -10,8 +10,8 @@ import Testing
 
 /// Parsing of `--each-line` input files, in the formats that editors save.
 @Suite struct EntryListTests {
-    private static let text = "a b \r\n\r\n \t\n\u{FEFF}é😀\r#c"
-    private static let entries = ["a b ", "é😀", "#c"]
+    private static let text = " a b \r\n\r\n \t\n\u{FEFF}é😀\u{A0}\r#c\t "
+    private static let entries = ["a b", "é😀", "#c\t"]
 
     /// Parses `bytes` as an `--each-line` file; returns its entries, or only the error message.
     private func read(_ bytes: some Sequence<UInt8>, isNulSeparated: Bool = false) throws

@@ -5,6 +5,8 @@ import Synchronization
 /// A short text that the client saves on this machine, ignoring I/O errors.
 package struct Memo: Sendable {
     private let path: String?
+    /// How long a change waits for another client's, which may be stopped, before it goes ahead.
+    private var patience: Duration = .seconds(2)
 
     /// The tasks that were submitted last.
     package static let lastTask = Memo("last")
@@ -33,25 +35,43 @@ package struct Memo: Sendable {
         }
     }
 
+    /// A memo in any file.
+    init(at path: String, patience: Duration) { (self.path, self.patience) = (path, patience) }
+
     /// The saved lines.
     package var lines: [String] { path.map { LocalPath($0).lines } ?? [] }
 
-    /// Replaces the saved lines; returns whether that succeeded.
+    /// Changes the saved lines while no other client does; returns whether that succeeded.
     @discardableResult
-    package func write(_ lines: [String]) -> Bool {
+    package func update(_ change: ([String]) -> [String]) -> Bool {
         guard let path, !Self.isReadOnly.load(ordering: .relaxed) else { return false }
         let (folder, draft) = (LocalPath(path).parent, "\(path).\(getpid())")
         for each in [folder.parent, folder] { mkdir(each.path, 0o700) }
-        defer { unlink(draft) }
-        let text = lines.suffix(Self.lineCountMax).map { "\($0)\n" }.joined()
+        let lock = lock("\(path).lock")
+        defer { withExtendedLifetime(lock) { _ = unlink(draft) } }
+        let text = change(lines).suffix(Self.lineCountMax).map { "\($0)\n" }.joined()
         return (try? Files.write(text: text, to: draft)) != nil && rename(draft, path) == 0
     }
 
     /// Adds lines, and returns those that are new.
     package func add(_ more: [String]) -> [String] {
         let known = more.isEmpty ? [] : lines
-        let new = more.filter { !known.contains($0) }
-        if !new.isEmpty { write(known + new) }
+        var new = more.filter { !known.contains($0) }
+        guard !new.isEmpty else { return [] }
+        update { lines in
+            new.removeAll(where: lines.contains)
+            return lines + new
+        }
         return new
+    }
+
+    /// Locks a file until the result is released; where that is impossible, it goes on.
+    private func lock(_ path: String) -> Descriptor? {
+        guard let file = Descriptor(path: path, O_RDWR | O_CREAT) else { return nil }
+        let deadline = ContinuousClock.now + patience
+        while flock(file.number, LOCK_EX | LOCK_NB) != 0, errno == EWOULDBLOCK, .now < deadline {
+            usleep(1_000)
+        }
+        return file
     }
 }

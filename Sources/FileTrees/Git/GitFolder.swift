@@ -6,7 +6,7 @@ struct GitFolder {
     let path: [UInt8]
 
     /// The size limit for reading one of Git's own text files.
-    private static let textSizeBytesMax = 16 << 20
+    static let textSizeBytesMax = 16 << 20
 
     /// Finds the Git folder for a `.git`, which in worktrees and submodules is a pointer file.
     init?(at entry: [UInt8]) {
@@ -31,8 +31,12 @@ struct GitFolder {
 
     /// The content of a regular file; `nil` if there is none that can be read whole.
     static func text(at path: [UInt8]) -> [UInt8]? {
-        guard let file = Descriptor.workingDirectory.openFile(FileName(path), follows: true),
-            let status = file.status, status.kind == .file, status.sizeBytes <= textSizeBytesMax
+        Descriptor.workingDirectory.openFile(FileName(path), follows: true).flatMap(text(of:))
+    }
+
+    /// The content of an open file; `nil` unless it is a regular file that can be read whole.
+    static func text(of file: Descriptor) -> [UInt8]? {
+        guard let status = file.status, status.kind == .file, status.sizeBytes <= textSizeBytesMax
         else { return nil }
         return file.read(count: Int(status.sizeBytes))
     }

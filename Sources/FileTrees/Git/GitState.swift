@@ -11,6 +11,11 @@ extension TreePath {
         return names[start...] == ["refs", "stash"]
             || names[start...].starts(with: ["refs", "heads"]) && names.count > start + 2
     }
+
+    /// Whether this is a file in the top `.git` into which `git gc` moves branches and tags.
+    package var isPackedRefs: Bool {
+        bytes.starts(with: ".git/".utf8) && name.elementsEqual("packed-refs".utf8)
+    }
 }
 
 extension GitCheckout {

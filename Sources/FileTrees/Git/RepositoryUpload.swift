@@ -15,17 +15,23 @@ package struct RepositoryUpload {
     private let home: TreePath
     /// Non-`nil` if `.git` is sent implicitly with a project; its credentials are then left out.
     private let project: IgnoreContext?
+    private let git: GitProgram?
     private var places: [Place] = []
     private var sources: [PackSource] = []
     /// The Git folders whose config and `info/alternates` are already rewritten for the upload.
     private var adapted: Set<[UInt8]> = []
 
+    /// The largest store of Git LFS that goes with a project; it repeats the files in the working tree.
+    static let lfsSizeBytesMax: UInt64 = 1 << 30
+
     /// Returns `sources` plus nested repositories, and the folders that each `.git` source refers
-    /// to.
+    /// to; `environment` locates the user's Git and its settings.
     ///
     /// - Throws: `FileTreeError` if a `.git` in `sources` leads to no repository, or the sources
     ///   cannot be walked.
-    package static func completing(_ sources: [PackSource]) throws -> [PackSource] {
+    package static func completing(_ sources: [PackSource], environment: [String: String])
+        throws -> [PackSource]
+    {
         func isGit(_ source: PackSource) -> Bool {
             source.destination.name == .git && source.path.split(separator: "/").last == ".git"
         }
@@ -43,7 +49,8 @@ package struct RepositoryUpload {
                     "\(FileTreeError.quoted(source.path)) does not lead to a Git repository; if "
                         + "that was moved, run 'git worktree repair' in it")
             }
-            var upload = RepositoryUpload(home: source.destination, project: source.ignoreContext)
+            var upload = RepositoryUpload(
+                home: source.destination, project: source.ignoreContext, environment: environment)
             try upload.send(folder.path, to: source.destination)
             try upload.add(folder)
             for entry in nested where source.destination.parent.contains(entry.destination) {
@@ -70,8 +77,9 @@ package struct RepositoryUpload {
         return source
     }
 
-    private init(home: TreePath, project: IgnoreContext?) {
+    private init(home: TreePath, project: IgnoreContext?, environment: [String: String]) {
         (self.home, self.project) = (home, project)
+        git = GitProgram(environment: environment)?.withoutRepositoryVariables
     }
 
     /// Finds the `.git` entries in uploaded folders, except those already uploaded in full.
@@ -135,6 +143,19 @@ package struct RepositoryUpload {
         source.omittedPaths = names.map { destination.appending($0[...]) }
         (source.outranksOthers, source.isIgnored) = (true, project != nil)
         sources.append(source)
+        if names.contains(Array("lfs".utf8)) { addLargeFiles(of: source) }
+    }
+
+    /// Adds the versions that Git LFS keeps in a Git folder, without its logs, unless they are too large.
+    private mutating func addLargeFiles(of folder: PackSource) {
+        let name = "lfs/objects"
+        var store = PackSource(
+            path: "\(folder.path)/\(name)",
+            destination: folder.destination.appending(Array(name.utf8)[...]))
+        (store.outranksOthers, store.isIgnored) = (true, true)
+        var options = PackOptions()
+        options.sizeBytesMax = Self.lfsSizeBytesMax
+        if (try? TreePacker.measure([store], options: options)) != nil { sources.append(store) }
     }
 
     // MARK: Files that name local paths
@@ -144,8 +165,14 @@ package struct RepositoryUpload {
         for name in GitSecrets.configNames {
             let local = folder + [.slash] + name
             guard let text = GitFolder.text(at: local) else { continue }
-            let rest = Self.withoutWorkingTree(
+            var rest = Self.withoutWorkingTree(
                 project == nil ? text : GitSecrets.removed(from: text))
+            if name == GitSecrets.configNames[0] {
+                rest += GitSettings.inclusion
+                try rewrite(
+                    local, at: destination.appending(GitSettings.name[...]),
+                    as: GitSettings.text(for: folder, from: git))
+            }
             if rest != text { try rewrite(local, at: destination.appending(name[...]), as: rest) }
         }
         // Send the user's global ignore rules; otherwise Git would list the files that they ignore

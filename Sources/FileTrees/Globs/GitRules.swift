@@ -13,7 +13,7 @@ struct GitRules {
     /// Starts at the top of a working tree, which is at `depth` in the walk.
     init(top: [UInt8], depth: Int, excludesPath: [UInt8]?) {
         func file(_ path: [UInt8]?) -> IgnoreFile? {
-            path.flatMap(GitFolder.text).map { IgnoreFile($0, depth: depth) }
+            path.flatMap(GitFolder.text(at:)).map { IgnoreFile($0, depth: depth) }
         }
         let folder = GitFolder(at: top + [.slash] + [UInt8].git)
         userFile = file(excludesPath.map { GitFolder.path(in: $0[...], from: top) })

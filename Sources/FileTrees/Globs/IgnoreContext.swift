@@ -59,7 +59,7 @@ package final class IgnoreContext: Hashable, Sendable {
     /// The content of the user's global ignore file, known after the first walk.
     var userRules: [UInt8]? {
         answers.withLock { $0.min { $0.key.count < $1.key.count } }?.value.excludesPath.flatMap(
-            GitFolder.text)
+            GitFolder.text(at:))
     }
 
     /// Compares by identity.

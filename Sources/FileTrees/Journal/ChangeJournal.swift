@@ -36,7 +36,8 @@ package final class ChangeJournal {
     ) {
         let unfinished = (resumes ? folder?.files(of: header.task) : nil)?.first { file in
             guard let other = file.header, (other.task, other.top) == (header.task, header.top),
-                header.path.isEmpty || header.path == other.path
+                header.path.isEmpty || header.path == other.path,
+                file.concerns(header.machine, as: other)
             else { return false }
             return file.entries.values.contains { $0.round != nil }
         }
@@ -49,9 +50,9 @@ package final class ChangeJournal {
     // MARK: Batches
 
     /// Runs `body` while no other client changes the destination; calls `wait` until then.
-    package func locked<Value>(wait: () throws -> Void = {}, _ body: () throws -> Value) throws
-        -> Value
-    {
+    package func locked<Value>(
+        wait: (LockPlace) throws -> Void = { _ in }, _ body: () throws -> Value
+    ) throws -> Value {
         let lock = try folder?.lock(header.root, wait: wait)
         if log.begin() { offers = [:] }
         defer {

@@ -1,6 +1,16 @@
 import Glibc
 import Model
 
+/// Where a lock lies, by which its holder can be found.
+package struct LockPlace {
+    /// The locked file or folder.
+    package let path: String
+    /// The first locked byte.
+    package let offset: Int
+
+    package init(path: String, offset: Int = 0) { (self.path, self.offset) = (path, offset) }
+}
+
 /// The folder with the journals of a user's downloads, which no clone or task can supply.
 package struct JournalFolder: Sendable {
     let path: String
@@ -38,21 +48,23 @@ package struct JournalFolder: Sendable {
     /// Locks the journals of one destination, until the result is released.
     ///
     /// It calls `wait` while another client has the lock. Where files cannot be locked, it goes on.
-    func lock(_ root: String, wait: () throws -> Void) rethrows -> Descriptor? {
+    func lock(_ root: String, wait: (LockPlace) throws -> Void) rethrows -> Descriptor? {
         if !exists { try? Files.makeDirectory(filesPath) }
-        guard let file = Descriptor(path: "\(path)/lock", O_RDWR | O_CREAT) else { return nil }
+        let place = LockPlace(
+            path: "\(path)/lock", offset: Int(TreePath(real: root).stableHash >> 34))
+        guard let file = Descriptor(path: place.path, O_RDWR | O_CREAT) else { return nil }
         var range = flock()
         (range.l_type, range.l_len) = (Int16(F_WRLCK), 1)
-        range.l_start = off_t(TreePath(real: root).stableHash >> 34)
+        range.l_start = off_t(place.offset)
         while fcntl(file.number, Self.setLock, &range) != 0, errno == EAGAIN || errno == EACCES {
-            try wait()
+            try wait(place)
             usleep(10_000)
         }
         return file
     }
 
     /// Keeps downloads out of a destination for as long as the result lives.
-    package func hold(_ root: String, wait: () throws -> Void) rethrows -> AnyObject? {
+    package func hold(_ root: String, wait: (LockPlace) throws -> Void) rethrows -> AnyObject? {
         try lock(root, wait: wait)
     }
 
@@ -63,7 +75,7 @@ package struct JournalFolder: Sendable {
     }
 
     /// Removes journals and their versions; `wait` is called while a download has their folder.
-    package func forget(_ files: [JournalFile], wait: () -> Void) {
+    package func forget(_ files: [JournalFile], wait: (LockPlace) -> Void) {
         for (root, files) in Dictionary(grouping: files, by: { $0.header?.root ?? "/" }) {
             withExtendedLifetime(lock(root, wait: wait)) { for file in files { unlink(file.path) } }
         }

@@ -36,8 +36,11 @@ extension JournalFile {
     /// Whether the download has changed this machine's files; machines that share a home may each
     /// have a folder of their own at one path.
     package func concerns(_ machine: String, as header: JournalHeader) -> Bool {
-        header.machine.isEmpty || header.machine == machine
-            || Files.target(header.root)?.st_dev == Files.target(path)?.st_dev
+        // The machine that serves the home may have its own folders on the same disk.
+        let isInSharedHome =
+            TreePath(real: header.home).contains(TreePath(real: header.root))
+            && Files.target(header.root)?.st_dev == Files.target(path)?.st_dev
+        return header.machine.isEmpty || header.machine == machine || isInSharedHome
             || entries.values.contains {
                 $0.after?.kind != .folder
                     && LocalFile(real: $0.path)?.status?.isSameFile(as: $0.after) == true

@@ -38,7 +38,7 @@ package struct Undo {
     /// Takes back the download of a journal, and removes that; `wait` is called while it is locked.
     package init(
         _ file: JournalFile, in folder: JournalFolder, _ origins: FileOrigins, isDryRun: Bool,
-        wait: () -> Void = {}
+        wait: (LockPlace) -> Void = { _ in }
     ) {
         (header, self.origins) = (file.header ?? JournalHeader(), origins)
         let lock = folder.lock(header.root, wait: wait)

@@ -60,7 +60,7 @@ struct MarkFinder {
                 var options = PackOptions()
                 options.selection = changes
                 var changed = try ChangedFiles(in: top, options: folder.confined(options)) {
-                    same[$0] != nil || $0.isGitState
+                    same[$0] != nil || $0.isGitState || $0.isPackedRefs
                 }
                 let parents = files.imports.reversed().flatMap(\.parts).map(\.tree)
                 try changed.compare(
@@ -68,7 +68,7 @@ struct MarkFinder {
                 ) {
                     try blobs.reader(of: $0)
                 }
-                marks.git = changed.paths.filter { $0.isGitState && !changed.touched.contains($0) }
+                marks.git = try gitChanges(among: changed, in: top)
                 marks.carried = changed.touched.filter { same[$0] != nil }
                 if marks.carried.count <= OutputMarks.rewrittenMax {
                     marks.rewritten = marks.carried
@@ -107,6 +107,17 @@ struct MarkFinder {
         for (path, entry) in same where entry.kind != .folder && !marks.unchanged.contains(path) {
             marks.carried.insert(path)
         }
+    }
+
+    /// The files by which the task has changed Git's `HEAD`, a branch or the stash.
+    private func gitChanges(among changed: ChangedFiles, in top: String) throws -> Set<TreePath> {
+        let written = changed.paths.subtracting(changed.touched)
+        let (loose, packed) = (written.filter(\.isGitState), written.filter(\.isPackedRefs))
+        guard loose.isEmpty, !packed.isEmpty, let inputs = files.inputs?.digest else {
+            return loose
+        }
+        var references = try PackedRefs(sentIn: inputs, from: blobs.reader(of: inputs))
+        return try packed.filter { try references.hasMoves(at: $0, in: top) }
     }
 
     /// What the task's parents have changed in Git's state; it has started from the files that they left.

@@ -216,7 +216,7 @@ struct ProjectTests {
             [ "$(client run --array 1 find data/a.csv -exec echo x{} \;)" = xdata/a.csv ]
             [ "$(client run --array 1 python3 -c 'print({})')" = '{}' ]
             [ "$(client run --array 1 echo '{"a":{}}')" = '{"a":{}}' ]
-            [ "$(client run --no-project --array 1 echo x{})" = 'x{}' ]
+            [ "$(client run --no-project --array 1 echo x{})" = x1 ]
             """#),
         FileScenario(
             "a grid runs the product, and its values stay text",

@@ -16,8 +16,10 @@ enum LastTask {
         guard task.labels?.contains(where: { $0.hasPrefix(TypedCommand.workerLabel) }) != true
         else { return }
         let own = project ?? ""
-        let others = Memo.lastTask.lines.filter { $0.keyAndValue?.value != own }
-        Memo.lastTask.write(others.suffix(countMax - 1) + ["\(task.id)=\(own)"])
+        Memo.lastTask.update { lines in
+            lines.filter { $0.keyAndValue?.value != own }.suffix(countMax - 1)
+                + ["\(task.id)=\(own)"]
+        }
     }
 
     private static var project: String? {

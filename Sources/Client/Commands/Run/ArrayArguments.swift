@@ -10,14 +10,13 @@ struct ArrayArguments: ParsableArguments {
     @Option(
         help: ArgumentHelp(
             "Run the command once for each index, such as 1-1000 or 0-90:10,95. Each member "
-                + "gets its index in MAGPIE_ARRAY_INDEX, and in place of each argument that is "
-                + "exactly {}. In a project, {} is also replaced inside words.",
+                + "gets its index in MAGPIE_ARRAY_INDEX, and in place of {}, except in scripts.",
             valueName: "indices"))
     var array: String?
     @Option(
         help: ArgumentHelp(
             "Run the command once for each line of a file, or of standard input with '-'. The "
-                + "line is in MAGPIE_ENTRY, and replaces each argument that is exactly {}. Blank "
+                + "line is in MAGPIE_ENTRY, and replaces {}, except in scripts. Blank "
                 + "lines are skipped. With --array, only those entries run, counted from 1.",
             valueName: "file"))
     var eachLine: String?

@@ -15,7 +15,7 @@ struct TaskArguments: ParsableArguments {
     @Option(
         help: ArgumentHelp(
             "Read environment variables from a file with one KEY=VALUE or KEY per line, as "
-                + "Docker does. Repeatable.", valueName: "file"))
+                + "dotenv and Compose do. Repeatable.", valueName: "file"))
     var envFile: [String] = []
     @Option(for: \.workdir) var workdir: String?
     @Option(for: \.volumes) var volumes: [String]

@@ -29,7 +29,7 @@ package enum EnvironmentVariables {
         return settings
     }
 
-    /// The settings in a file, read as docker does it.
+    /// The settings in an `--env-file`.
     ///
     /// - Throws: `InvalidInput` that names the file, and the line that is wrong.
     package static func file(_ path: String) throws(InvalidInput) -> [String] {
@@ -39,42 +39,7 @@ package enum EnvironmentVariables {
         } catch {
             throw InvalidInput("the file \(path) \(error)")
         }
-        return try lines(file, of: path)
-    }
-
-    /// The settings in a file, one per line, ignoring leading whitespace.
-    ///
-    /// Empty lines and those that begin with `#` are skipped. `own` looks up local values.
-    static func lines(
-        _ file: TextFile, of path: String, own: (String) -> [UInt8]? = EnvironmentVariables.own
-    ) throws(InvalidInput) -> [String] {
-        var settings: [String] = []
-        for line in file.lines where !line.isBlankOrComment {
-            do {
-                settings += try setting(line, own)
-            } catch {
-                throw InvalidInput("\(path):\(line.number): \(error.cause)")
-            }
-        }
-        return settings
-    }
-
-    /// Parses a line of an `--env-file`; as with docker, the value keeps its quotes and blanks.
-    private static func setting(
-        _ line: TextFile.Line, _ own: (String) -> [UInt8]?
-    ) throws(InvalidInput) -> [String] {
-        guard line.isUTF8 else {
-            throw InvalidInput("the line is not UTF-8; save the file as UTF-8")
-        }
-        let text = String(
-            String.UnicodeScalarView(
-                line.text.unicodeScalars.drop(while: \.properties.isWhitespace)))
-        let key = text.keyAndValue?.key
-        let name = key ?? TextFile.trimmed(text)
-        guard !name.isEmpty, !name.unicodeScalars.contains(where: \.properties.isWhitespace) else {
-            throw InvalidInput("'\(name)' is not a valid variable name; use KEY=VALUE or KEY")
-        }
-        return try taken(from: [key == nil ? name : text], own: own)
+        return try EnvironmentFile(file, at: path, own: own).settings
     }
 
     /// The raw bytes of one of this process's environment variables.

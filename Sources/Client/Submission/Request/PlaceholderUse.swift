@@ -5,49 +5,37 @@ import Foundation
 import Glibc
 import Model
 
-/// What `{}` means in a command (`Docs/Internals/Decisions/0092`).
+/// What `{}` and `{NAME}` mean in a command (decisions 92 and 144).
 struct PlaceholderUse {
     let command: [String]
-    var isProject = false
 
-    static let indexVariable = "MAGPIE_ARRAY_INDEX"
+    private static let indexVariable = "MAGPIE_ARRAY_INDEX"
+    private static let entryVariable = "MAGPIE_ENTRY"
+    private static let braces = ArrayEntries.placeholder
 
     /// Programs that interpret `{}` themselves.
-    private static let users: Set = ["find", "fd", "xargs", "parallel", "jq", "client", "magpie"]
+    private static let users: Set = [
+        "find", "fd", "fdfind", "xargs", "parallel", "jq", "client", "magpie",
+    ]
     /// Limits on searching the local files in a command: how many files, and how much of each.
     private static let fileCountMax = 4
     private static let searchedSizeBytesMax = 8 << 20
 
     /// Whether an argument is exactly `{}`.
-    var isArgument: Bool { command.contains(ArrayEntries.placeholder) }
+    var isArgument: Bool { command.contains(Self.braces) }
 
-    /// Whether a program in the command gives `{}` its own meaning, as `find` and `xargs` do.
-    var isOwn: Bool {
-        command.compactMap { $0.fields(separatedBy: "/").last }.contains(where: Self.users.contains)
-    }
+    /// Whether a program before the first `{}` gives that its own meaning, as `find` and `xargs` do.
+    var isOwn: Bool { Self.hasUser(command) }
 
-    /// Whether the command, or a local file that it names, mentions `MAGPIE_ARRAY_INDEX`.
-    var readsIndex: Bool { mentions(Self.indexVariable) }
-
-    /// Whether an array in a project should replace `{}` inside longer arguments, as in
-    /// `out-{}.txt`.
+    /// Whether an array should replace `{}` inside longer arguments, as in `out-{}.txt`.
     ///
     /// False if any of those arguments is an inline script or JSON.
     var isInWords: Bool {
         let places = command.indices.filter {
-            command[$0] != ArrayEntries.placeholder
-                && command[$0].contains(ArrayEntries.placeholder)
+            command[$0] != Self.braces && command[$0].contains(Self.braces)
                 && !command[$0].contains(where: \.isWhitespace)
         }
-        return !isOwn && !places.isEmpty
-            && !places.contains { place in
-                let program =
-                    command[..<place].last { !$0.hasPrefix("-") }.flatMap { LocalPath($0).name }
-                    ?? ""
-                return command[place].contains("\":")
-                    || UploadPlan.interpreters.contains(String(program.prefix { !$0.isNumber }))
-                        && ["-c", "-e"].contains(command[place - 1])
-            }
+        return !isOwn && !places.isEmpty && !places.contains(where: isCode)
     }
 
     /// Whether `name` occurs in the command, or near the start of a local file in the command.
@@ -59,21 +47,41 @@ struct PlaceholderUse {
             }
     }
 
-    /// A hint for a command with a placeholder, such as `{}`, that will not be replaced as the user
-    /// may expect.
-    func hint(for spec: SpecView, hasEntries: Bool, isJob: Bool) -> String? {
+    /// Why an array must not run: a placeholder that is meant for its members would stay as it is.
+    func refusal(for spec: SpecView, hasEntries: Bool) -> String? {
+        guard spec.array != nil else { return nil }
+        let values = (spec.environment ?? []).compactMap { $0.keyAndValue?.value }
         if let names = try? spec.checkedGrid().names.nonEmpty {
-            let used = command.filter { !$0.contains(where: \.isWhitespace) }.flatMap {
-                $0.matches(of: /\$?\{[\w.-]*\}/)
-            }
-            return used.map(\.output).first {
-                $0.first == "{" && !isOwn && !names.contains(String($0.dropFirst().dropLast()))
-            }
-            .map {
-                "\($0) stays as it is, since --grid names only \(names.joined(separator: ", "))"
+            return refusal(onGrid: names, values: values)
+        }
+        let isFilled =
+            spec.indexArgument == true || spec.replaceInWords == true || hasEntries && isArgument
+        let areEqual =
+            !isFilled && ![Self.indexVariable, Self.entryVariable].contains(where: whole.mentions)
+        let variable = hasEntries ? Self.entryVariable : Self.indexVariable
+        let misplaced = (isOwn ? [] : scripts).flatMap(\.commands).lazy.compactMap {
+            Self.misplacedWord(in: $0, areEqual: areEqual, hasEntries: hasEntries)
+        }
+        if let word = misplaced.first {
+            return "{} is not replaced in a script, so all members would have "
+                + "\(Shell.quoted(word)); write \"$\(variable)\" in its place, or \\{\\} for the braces"
+        }
+        guard areEqual, !isOwn else { return nil }
+        let texts = command.indices.filter { !InlineScript.isAt($0, in: command) }
+        return (texts.map { command[$0] } + values).first(where: Self.namesFile).map {
+            "{} is not replaced in \(Shell.quoted($0)), so all members would do the same; "
+                + "read the variable \(variable), or pass {} as an argument of its own"
+        }
+    }
+
+    /// A hint for a command with braces that stay as they are, and are probably its own.
+    func hint(for spec: SpecView, hasEntries: Bool, isJob: Bool) -> String? {
+        guard !isOwn else { return nil }
+        if let names = try? spec.checkedGrid().names.nonEmpty {
+            return unknownName(besides: names).map {
+                "{\($0)} stays as it is, since --grid names only \(names.joined(separator: ", "))"
             }
         }
-        guard !isOwn else { return nil }
         if !hasEntries, isArgument, spec.indexArgument != true {
             return "{} stays as it is without --each-line"
                 + (spec.array == nil ? "" : "; a member's index is in $MAGPIE_ARRAY_INDEX")
@@ -81,23 +89,113 @@ struct PlaceholderUse {
         guard
             let word = longerWord(
                 skipsScripts: spec.indexArgument == true, skipsPlain: spec.replaceInWords == true),
-            hasEntries || spec.array != nil && !isJob && !readsIndex
+            hasEntries || spec.array != nil && !isJob && !mentions(Self.indexVariable)
         else { return nil }
-        let variable = hasEntries ? "MAGPIE_ENTRY" : Self.indexVariable
-        let rule =
-            isProject
-            ? "it is replaced in no script or text"
-            : "only an argument that is exactly {} is replaced"
-        return "{} stays as it is in \(Shell.quoted(word)), since \(rule); use sh -c with "
-            + "\"$\(variable)\" to build other words"
+        let variable = hasEntries ? Self.entryVariable : Self.indexVariable
+        return "{} stays as it is in \(Shell.quoted(word)), since it is replaced in no script or "
+            + "text; use sh -c with \"$\(variable)\" to build other words"
     }
 
     /// The first argument with `{}` amid other text; `skipsScripts` ignores `-c` and `-e` values.
-    func longerWord(skipsScripts: Bool, skipsPlain: Bool = false) -> String? {
+    private func longerWord(skipsScripts: Bool, skipsPlain: Bool) -> String? {
         zip([""] + command, command).first { before, word in
-            word != ArrayEntries.placeholder && word.contains(ArrayEntries.placeholder)
+            word != Self.braces && word.contains(Self.braces)
                 && (!skipsPlain || word.contains(where: \.isWhitespace))
                 && !(skipsScripts && ["-c", "-e"].contains(before))
         }?.1
+    }
+
+    // MARK: Scripts
+
+    private var scripts: [InlineScript] {
+        command.indices.filter { InlineScript.isAt($0, in: command) }
+            .map { InlineScript(command[$0]) }
+    }
+
+    /// The command together with the words of its shell scripts, which may name more files.
+    private var whole: PlaceholderUse {
+        PlaceholderUse(command: command + scripts.flatMap(\.commands).joined().map(\.text))
+    }
+
+    /// Whether the argument at `place` is a program's text, or JSON.
+    private func isCode(at place: Int) -> Bool {
+        let word = command[..<place].last { !$0.hasPrefix("-") }
+        let program = word.flatMap { LocalPath($0).name } ?? ""
+        return command[place].contains("\":") || InlineScript.isAt(place, in: command)
+            || ["awk", "gawk", "mawk"].contains(program) && word == command[place - 1]
+            || UploadPlan.interpreters.contains(String(program.prefix { !$0.isNumber }))
+                && ["-c", "-e"].contains(command[place - 1])
+    }
+
+    private static func hasUser(_ words: [String]) -> Bool {
+        words.prefix { !$0.contains(braces) }.contains {
+            users.contains($0.fields(separatedBy: "/").last ?? "")
+        }
+    }
+
+    /// A word of a shell command whose `{}` is meant for the member; `areEqual` if nothing else
+    /// tells the members apart.
+    private static func misplacedWord(
+        in words: [InlineScript.Word], areEqual: Bool, hasEntries: Bool
+    ) -> String? {
+        let texts = words.map(\.text)
+        let isJSON = texts.contains { $0.lowercased().contains("json") }
+        return words.first { word in
+            guard word.text.contains(braces) else { return false }
+            let bare = word.text.replacing(/\$\{\w+\}/, with: "").replacing(braces, with: "")
+            let isPlain = !bare.contains { $0.isWhitespace || "{}()[]'\"".contains($0) }
+            if word.isRedirected { return isPlain }
+            guard areEqual, !hasUser(texts) else { return false }
+            if namesFile(word.text) { return true }
+            // A value of `{}` may be empty JSON, above all in quotes.
+            if word.text == braces || word.text.hasSuffix("=\(braces)") {
+                return !isJSON && (hasEntries || !word.isQuoted)
+            }
+            return isPlain && !word.isQuoted
+        }?.text
+    }
+
+    /// Whether a text has `{}` in a file's name, as `open("out/{}.txt")` does, and does not fill it in.
+    private static func namesFile(_ text: String) -> Bool {
+        text.contains(braces) && !text.contains("format") && !text.contains(/\b(?:xargs|find)\b/)
+            && text.contains(/(?:\w\/[\w-]*\{\}[\w.\/-]*|\{\}[\w-]*(?:\.\w+)+)(?:["']|$)/)
+    }
+
+    // MARK: Grids
+
+    private func refusal(onGrid names: [String], values: [String]) -> String? {
+        func folded(_ name: String) -> String { name.lowercased().replacing("-", with: "_") }
+        for text in whole.command + values {
+            for used in Self.names(in: text) where !names.contains(used) {
+                guard let meant = names.first(where: { folded($0) == folded(used) }) else {
+                    continue
+                }
+                // A name that a text also has outside braces is its own, as in an f-string.
+                let others = text.replacing("{\(used)}", with: " ")
+                    .split { !$0.isLetter && !$0.isNumber && $0 != "_" }
+                if others.contains(used[...]) { continue }
+                return "{\(used)} is not replaced, since --grid names it \(meant); write {\(meant)}"
+            }
+        }
+        guard !isOwn, let unknown = unknownName(besides: names),
+            let unused = names.first(where: { name in
+                !whole.mentions(name) && !values.contains { $0.contains("{\(name)}") }
+            })
+        else { return nil }
+        return "{\(unknown)} is not replaced, and nothing uses \(unused) of --grid; "
+            + "write {\(unused)} where its value belongs"
+    }
+
+    /// The first name in braces that a plain argument has, and a grid lacks.
+    private func unknownName(besides names: [String]) -> String? {
+        command.indices.filter { !command[$0].contains(where: \.isWhitespace) && !isCode(at: $0) }
+            .flatMap { Self.names(in: command[$0]) }.first { !names.contains($0) }
+    }
+
+    /// The names in braces in a text, except for a shell's `${NAME}`.
+    private static func names(in text: String) -> [String] {
+        guard text.contains("{") else { return [] }
+        return text.matches(of: /\$?\{[\w.-]*\}/).map(\.output).filter { $0.first == "{" }
+            .map { String($0.dropFirst().dropLast()) }
     }
 }

@@ -55,16 +55,16 @@ package struct RunRequest {
         spec.files = try files.view(for: spec, importsFiles: parents.contains { $0.upload != nil })
         let use = PlaceholderUse(command: spec.command)
         if !isJob, spec.array != nil, spec.grid == nil {
-            let isInWords = files.project != nil && use.isInWords
-            if entries == nil, use.isArgument || isInWords, !use.isOwn, !use.readsIndex {
+            if entries == nil, use.isArgument || use.isInWords, !use.isOwn {
                 spec.indexArgument = true
             }
-            if isInWords, entries != nil || spec.indexArgument == true {
-                spec.replaceInWords = true
-            }
+            if use.isInWords { spec.replaceInWords = true }
         }
         _ = try Self.reading("--ack", ack, Quantities.ack)
         try Self.check(spec)
+        if !isJob, let refusal = use.refusal(for: spec, hasEntries: entries != nil) {
+            throw ClientFailure(run: refusal)
+        }
         // A project's setting means nothing to a task without a checkpoint.
         if spec.checkpoint == nil { spec.checkpointOutputs = nil }
         spec.dependencies = parents.nonEmpty
@@ -82,7 +82,7 @@ package struct RunRequest {
         // be writing the files to upload.
         let list = try readEntries(into: &spec)
         try Self.check(spec)
-        let use = PlaceholderUse(command: spec.command, isProject: files.project != nil)
+        let use = PlaceholderUse(command: spec.command)
         Output.notice(use.hint(for: spec, hasEntries: list != nil, isJob: isJob))
         Output.notice(advice)
         warnings(about: spec).forEach(Output.notice)

@@ -65,8 +65,10 @@ package struct DataDownload {
                 }
                 let others =
                     path.isRoot ? try Self.files(in: destination, notIn: manifest, source) : nil
+                let wait = LockWait()
                 try options.records.journal.locked {
                     if options.observer.isCanceled() { throw CancellationError() }
+                    wait.tell($0)
                 } _: {
                     try Self.merge(manifest.tree.digest, from: source, into: destination, options)
                 }

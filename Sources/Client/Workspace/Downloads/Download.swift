@@ -189,8 +189,8 @@ package final class Download: @unchecked Sendable {
             fetched.add(digest, chunk: part.share?.number)
             if fetched.isDue { reportFetched() }
         } catch {
-            guard part.writer != .task, !(error is Unreachable), reader.interruption.signal == nil
-            else { throw error }
+            let isInterrupted = reader.interruption.signal != nil || ClientFailure(error).code > 128
+            guard part.writer != .task, !(error is Unreachable), !isInterrupted else { throw error }
             if error is ServerError { reader.api.absenceMax = Self.laterAbsenceMax }
             let cause = (error as? ServerError)?.code == .notFound ? part.absence : nil
             hasFailed = true

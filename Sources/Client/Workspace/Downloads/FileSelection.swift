@@ -117,6 +117,12 @@ package struct FileSelection {
         path.bytes.prefix { $0 != UInt8(ascii: "/") }.elementsEqual(git)
     }
 
+    /// Whether even `git status` may write this file in `.git`, by itself or through Git LFS.
+    private static func isByProduct(_ path: TreePath) -> Bool {
+        path.name.elementsEqual("index".utf8)
+            || ["/hooks/", "/lfs/"].contains { "\(path)".contains($0) }
+    }
+
     private func isHidden(_ path: TreePath) -> Bool {
         isNoResult(path) || !includesGit && FileSelection.isInGit(path)
     }
@@ -156,7 +162,9 @@ package struct FileSelection {
         // a database journal for one of them, such as `db-wal` for `db`.
         var files: [TreePath] = []
         try manifest.forEachEntry(from: source) { entry in
-            if entry.kind == .file, entry.path.isGitState { gitState.insert(entry.path) }
+            if entry.kind == .file, entry.path.isGitState || entry.path.isPackedRefs {
+                gitState.insert(entry.path)
+            }
             files.removeAll { !entry.path.bytes.starts(with: $0.bytes) }
             if !files.isEmpty, entry.kind == .file, entry.path.database.map(files.contains) == true
             {
@@ -173,10 +181,7 @@ package struct FileSelection {
                 return leaveOut(entry)
             }
             guard !isHidden(entry.path) else {
-                // Don't report skipping `.git/index`: even `git status` changes it.
-                return omitsGit =
-                    omitsGit
-                    || entry.kind != .folder && !entry.path.name.elementsEqual("index".utf8)
+                return omitsGit = omitsGit || entry.kind != .folder && !Self.isByProduct(entry.path)
             }
             if globs != nil { folders.formUnion(parents) }
             entryCount += 1

@@ -95,7 +95,7 @@ package final class LocalComparison: @unchecked Sendable {
     package func finish() throws {
         guard let local, let comparison else { return }
         defer { local.conclude() }
-        let findings = try local.changing(until: Interruption()) { try comparison.finish() }
+        let findings = try local.changing { try comparison.finish() }
         if partlyCopied == nil {
             local.origins.claim(
                 Steps.mergeFact(of: local.lineage.author, in: LocalPath(folder).destination))

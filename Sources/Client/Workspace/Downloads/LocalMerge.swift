@@ -64,8 +64,6 @@ final class LocalMerge {
     private static let untouchedCountMax = 10
     /// How much of a command line `undo` shows.
     private static let programLengthMax = 60
-    /// How long a download waits for another before it says so.
-    private static let quietWait: Duration = .seconds(5)
 
     /// Prepares to merge a task's files; with `resumes`, it continues what a dead follower began.
     init(
@@ -104,19 +102,17 @@ final class LocalMerge {
     }
 
     /// Runs `body` while no other download, of this client or another, changes the destination.
-    func changing<Value: Sendable>(until interruption: Interruption, _ body: () throws -> Value)
-        throws -> Value
-    {
-        var deadline = Optional(ContinuousClock.now + Self.quietWait)
-        return try writing.withLock { _ in
-            try journal.locked(
-                wait: {
-                    guard interruption.signal == nil, !isHalted.load(ordering: .relaxed) else {
+    func changing<Value: Sendable>(
+        until interruption: Interruption? = nil, _ body: () throws -> Value
+    ) throws -> Value {
+        try writing.withLock { _ in
+            let wait = LockWait(user)
+            return try journal.locked(
+                wait: { lock in
+                    guard interruption?.signal == nil, !isHalted.load(ordering: .relaxed) else {
                         throw CancellationError()
                     }
-                    guard let due = deadline, due < .now else { return }
-                    deadline = nil
-                    user.say("client: waiting for another download into this folder")
+                    try wait.heed(lock)
                 }
             ) {
                 syncRecord?.refresh()

@@ -14,6 +14,11 @@ final class TaskHistory {
     private let isWhole: Bool
     private var wasGitChangedInTask = false
 
+    /// Where Git keeps `HEAD`, the branches and the stash.
+    private static let gitStatePaths = [
+        ".git/HEAD", ".git/refs", ".git/packed-refs", ".git/reftable",
+    ]
+
     /// Prepares for a download of the task's `path`.
     init(of task: TaskView, path: String, _ reader: PartReader) {
         (self.task, self.reader) = (task, reader)
@@ -37,13 +42,13 @@ final class TaskHistory {
             let submitted = Lineage(of: task).submittedNanoseconds
         else { return }
         // What was sent has kept its times.
-        for path in [".git/HEAD", ".git/refs"] where !wasGitChangedInTask {
+        for path in Self.gitStatePaths where !wasGitChangedInTask {
             guard let tree = try? await connection.snapshot(of: task.id, rank: nil, below: path)
-            else { return }
+            else { continue }
             let isChanged = try? await reader.blocking { [reader] in
                 let (manifest, source) = try reader.open(tree)
                 return try FileListing(manifest.tree.digest, from: source).items.contains {
-                    $0.isGitState && $1.entry.kind == .file
+                    ($0.isGitState || $0.isPackedRefs) && $1.entry.kind == .file
                         && $1.entry.modifiedNanoseconds > submitted
                 }
             }
@@ -56,8 +61,10 @@ final class TaskHistory {
     {
         guard !selection.includesGit, !part.isInputs, !part.isCheckpoint else { return false }
         // Rounds and older nodes do not mark it, but a tree that has only changes shows it.
-        let showsChanges = isWhole || part.hasExited && part.unstored == nil
+        let isStored = part.hasExited && part.unstored == nil
+        // The marks say whether a branch has moved in `packed-refs`.
+        let changes = selection.gitState.filter { !(isStored && $0.isPackedRefs) }
         return !marks.git.isEmpty || wasGitChangedInTask && !part.hasExited
-            || showsChanges && selection.gitState.contains(where: marks.isMade)
+            || (isWhole || isStored) && changes.contains(where: marks.isMade)
     }
 }

@@ -53,7 +53,7 @@ final class LiveSyncFiles: Rounds, @unchecked Sendable {
             latest.began?.checkpoint.flatMap({ WallTime(api: $0) }).map({ $0 < time }) ?? true
         else { return }
         author = "\(task) \(latest.token)"
-        try? local.journal.locked { local.journal.release(0) }
+        try? local.changing { local.journal.release(0) }
     }
 
     /// Records a checkpoint as merged, and warns of files that its attempt left unfinished (blocking).

@@ -204,7 +204,8 @@ package struct Project: Sendable {
 
     /// Records that the user has agreed to upload the listed paths outside the project.
     package func confirm() throws {
-        guard Memo.confirmations.write(Memo.confirmations.lines + unconfirmedPaths.map(key)) else {
+        let keys = unconfirmedPaths.map(key)
+        guard Memo.confirmations.update({ $0 + keys }) else {
             throw ClientFailure(
                 "cannot save the confirmation; check that you can write to ~/.config/magpie")
         }
@@ -236,7 +237,7 @@ package struct Project: Sendable {
         guard isPersonal else {
             for item in edit.items { try? file.add(item, as: edit.key, in: top) }
             let keys = added.homePaths.map { key(for: LocalPath($0).destination) }
-            return Memo.confirmations.write(Memo.confirmations.lines + keys)
+            return Memo.confirmations.update { $0 + keys }
                 && edit.save(to: "\(top)/\(ProjectFile.name)")
         }
         file.add(personal: added)

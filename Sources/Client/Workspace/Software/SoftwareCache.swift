@@ -1,4 +1,5 @@
 import Console
+import FileTrees
 import Foundation
 import Glibc
 import Model
@@ -16,6 +17,8 @@ final class SoftwareCache: Sendable {
 
     /// The maximum number of caches; the least recently used are evicted.
     static let countMax = 32
+    /// How long a client waits for another before it says so; a first upload takes a while.
+    private static let quietWait: Duration = .seconds(30)
 
     private let path: String
     private let lock: Descriptor
@@ -24,7 +27,12 @@ final class SoftwareCache: Sendable {
     init?(at path: String) {
         self.path = path
         mkdir(path, 0o700)
-        guard let lock = Self.lock(path, waits: true) else { return nil }
+        guard let lock = Descriptor(path: path, O_DIRECTORY) else { return nil }
+        let wait = LockWait(for: "another upload of this environment", quietTime: Self.quietWait)
+        while !Self.lock(lock) {
+            wait.tell(LockPlace(path: path))
+            usleep(10_000)
+        }
         self.lock = lock
         futimens(lock.number, nil)
     }
@@ -59,9 +67,11 @@ final class SoftwareCache: Sendable {
             (path: $0, time: Files.target($0)?.modifiedNanoseconds ?? 0)
         }
         for cache in caches.sorted(by: { $0.time > $1.time }).dropFirst(countMax) {
-            guard let lock = lock(cache.path, waits: false) else { continue }
+            guard let folder = Descriptor(path: cache.path, O_DIRECTORY), lock(folder) else {
+                continue
+            }
             try? FileManager.default.removeItem(atPath: cache.path)
-            lock.close()
+            folder.close()
         }
     }
 
@@ -70,10 +80,9 @@ final class SoftwareCache: Sendable {
         return (try? Data(bytes).write(to: URL(filePath: file), options: .atomic)).map { file }
     }
 
-    private static func lock(_ path: String, waits: Bool) -> Descriptor? {
-        guard let folder = Descriptor(path: path, O_DIRECTORY) else { return nil }
+    /// Takes a cache's lock; `false` if another client has it.
+    private static func lock(_ folder: Descriptor) -> Bool {
         // On a file system without locks, clients may do the same work twice.
-        let isLocked = flock(folder.number, waits ? LOCK_EX : LOCK_EX | LOCK_NB) == 0
-        return isLocked || errno != EWOULDBLOCK ? folder : nil
+        flock(folder.number, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK
     }
 }

@@ -38,7 +38,7 @@ package struct DownloadUndo {
             let origins = header.task.isEmpty ? caches?.dataOrigins : caches?.origins(for: "")
             let undo = Undo(
                 file, in: records.folder, origins ?? FileOrigins(), isDryRun: isDryRun,
-                wait: records.waiting())
+                wait: LockWait(quietTime: .zero).tell)
             describe(undo, header)
             last = undo.outcomes.isEmpty || header.task.isEmpty ? nil : header
         }

@@ -60,7 +60,9 @@ package struct KeptDownloads {
         // A follower needs the old versions, to put back what its task removes again.
         let spared = all.filter { $0.summary.isOpen && word == nil }.map(\.download)
         let due = chosen.filter { own in !spared.contains { $0.file.name == own.file.name } }
-        if !isDryRun { records.folder.forget(due.map(\.file), wait: records.waiting()) }
+        if !isDryRun {
+            records.folder.forget(due.map(\.file), wait: LockWait(quietTime: .zero).tell)
+        }
         let count = due.count == 1 ? "1 download" : "\(due.count) downloads"
         let size = UsageText.bytes(size(of: due))
         let reached = Set(due.filter { sizes[$0.file.name] != nil }.map(\.header.root))

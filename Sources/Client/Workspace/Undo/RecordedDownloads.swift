@@ -98,15 +98,6 @@ package struct RecordedDownloads {
                 } ?? ""))
     }
 
-    /// Returns a function that says, once, that a download has the folder.
-    func waiting() -> () -> Void {
-        var isTold = false
-        return { [user] in
-            if !isTold { user.say("client: waiting for a download into this folder") }
-            isTold = true
-        }
-    }
-
     static func text(onForeign header: JournalHeader) -> String {
         "the download of \(header.label) went to the machine \(header.machine), and can be taken back only there"
     }

@@ -58,7 +58,7 @@ package struct EntryList: Sendable {
                             "line \(number) is not UTF-8; save the list as UTF-8, or \(Self.nulAdvice)"
                         )
                     }
-                    if !text.unicodeScalars.allSatisfy(\.properties.isWhitespace) { try add(line) }
+                    if let entry = Self.entry(in: text) { try add(entry) }
                 }
             }
         } catch TextLineReader.Failure.nul(let line) {
@@ -69,6 +69,19 @@ package struct EntryList: Sendable {
         } catch TextLineReader.Failure.tooLong(let line) {
             throw tooLong("line \(line)")
         }
+    }
+
+    /// A line without the spaces around it; `nil` if it is blank.
+    ///
+    /// Tabs stay, since they separate fields.
+    private static func entry(in line: String) -> [UInt8]? {
+        guard !line.unicodeScalars.allSatisfy(\.properties.isWhitespace) else { return nil }
+        func isSpace(_ scalar: Unicode.Scalar) -> Bool {
+            scalar != "\t" && scalar.properties.isWhitespace
+        }
+        var scalars = line.unicodeScalars.drop(while: isSpace)
+        while scalars.last.map(isSpace) == true { scalars = scalars.dropLast() }
+        return Array(Substring(scalars).utf8)
     }
 
     private func readFields(_ file: Descriptor) throws {

@@ -120,8 +120,13 @@ struct UploadNotices: Sendable {
     }
 
     func isLost(_ link: LooseLink) -> Bool {
-        // An installed package of R, such as renv links to, goes with every command that runs R.
-        if isPreview, Files.exists("\(link.localPath)/Meta/package.rds") { return false }
+        // R's libraries, such as renv's, go with their links' targets with every command that runs R.
+        if isPreview,
+            "/\(link.path)".contains("/renv/library/")
+                || Files.exists("\(link.localPath)/Meta/package.rds")
+        {
+            return false
+        }
         let place = "\(TaskFiles.directory)/\(link.path.parent)"
         // From the project's own path, a relative link reaches the home too.
         if let project,

@@ -83,7 +83,8 @@ package struct UploadPlan: Sendable {
         for index in sources.indices { sources[index].omittedPaths = takenPaths }
         // Don't upload `.magpie-home`, which `client cp` may have left in the project.
         if project != nil { sources[0].omittedPaths.append(.taskHome) }
-        sources = try RepositoryUpload.completing(sources + repositories())
+        sources = try RepositoryUpload.completing(
+            sources + repositories(), environment: ProcessInfo.processInfo.environment)
         notices = try checkpoints.settle(&sources) + checkpoints.notices(sources)
         try addTrackerSettings()
         guard project?.top == project?.folder else { return }
@@ -128,7 +129,8 @@ package struct UploadPlan: Sendable {
             own[index].omittedPaths.append(place)
             repositories.append(git)
         }
-        own = try RepositoryUpload.completing(own + repositories)
+        own = try RepositoryUpload.completing(
+            own + repositories, environment: ProcessInfo.processInfo.environment)
         let notices = try checkpoints.settle(&own)
         sources += own
         return notices

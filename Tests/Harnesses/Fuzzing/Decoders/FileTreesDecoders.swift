@@ -54,6 +54,7 @@ enum FileTreesDecoders {
                 _ = (file.verdict(on: names, isFolder: true), file.mayInclude(below: names))
             }
             _ = GitListing(bytes, ignoresCase: true).kind(of: names[...])
+            _ = PackedRefs.commits(in: bytes, of: try TreePath(".git"))
             return []
         },
         ByteDecoder("FileTrees.DownloadGlobs", .unwritten) { bytes in
