@@ -39,13 +39,9 @@ import Testing
     }
 
     /// The spec that `sbatch` submits when run in /usr/lib with the options in `line`.
-    private func spec(_ line: String, shared: [String] = ["/usr"], isUpgraded: Bool = true) throws
-        -> SpecView
-    {
-        var access = AccessView(role: .user, name: "alice")
-        access.withClient = isUpgraded
+    private func spec(_ line: String, shared: [String] = ["/usr"]) throws -> SpecView {
         let origin = JobPlan.Origin(
-            access: access, nodes: Self.nodes,
+            access: AccessView(role: .user, name: "alice"), nodes: Self.nodes,
             folder: try JobFolder("/usr/lib", shared: shared), submitFolder: "/usr/lib", host: "h",
             umask: 0o22,
             variables: ["HOME": "/home/a", "A": "1", "MAGPIE_TOKEN": "t", "SLURM_NTASKS": "9"])
@@ -76,11 +72,75 @@ import Testing
         let others = ["NCCL_DEBUG": "INFO", "TP_SOCKET_IFNAME": "lo", "MY_IFACE": "eno1"]
         let own = others.merging([name: "eno1"]) { $1 }
         let plain = JobEnvironment(export: nil, own: own, isShared: true, hasHostNetwork: false)
-        #expect(plain.variables == others && plain.notice?.hasSuffix("ALL,\(name)") == true)
+        #expect(plain.variables == others && plain.withheld == [name: "eno1"])
         for (export, isHost) in [("ALL,\(name)", false), ("ALL", true)] {
             let job = JobEnvironment(
                 export: export, own: own, isShared: true, hasHostNetwork: isHost)
-            #expect(job.variables == own && job.notice == nil)
+            #expect(job.variables == own && job.withheld.isEmpty)
+        }
+    }
+
+    @Test(
+        arguments: [
+            (nil, nil, []), ("ALL,HF_TOKEN", nil, ["HF_TOKEN"]), ("DB", nil, ["DB"]),
+            ("ALL", "ALL,DB", ["DB"]), ("NONE", "ALL,DB", []),
+        ] as [(String?, String?, [String])])
+    func `a job gets only the secrets that the user names`(
+        export: String?, setting: String?, expected: [String]
+    ) {
+        let secrets = ["HF_TOKEN": "t", "DB": "postgres://u:p@db", "SSH_AUTH_SOCK": "/s"]
+        var own = secrets.merging(["PWD": "/p"]) { $1 }
+        own["SBATCH_EXPORT"] = setting
+        let job = JobEnvironment(export: export, own: own, isShared: true, hasHostNetwork: true)
+        #expect(secrets.keys.filter { job.variables[$0] != nil } == expected)
+        #expect(job.withheld["PWD"] == nil)
+    }
+
+    @Test(.sharesCore) func `a listing takes one request, however many jobs it has`() async throws {
+        let ids = (0..<300).map { "01900000-0000-7000-8000-000000\(400_000 + $0)" }
+        let lines = try ids.map {
+            try FakeNode.text(TaskView(id: $0, state: "queued", command: [], submitted: "")) + "\n"
+        }.joined()
+        try await FakeNode.run { _, _ in
+            .whole(200, lines)
+        } _: { node, connection in
+            for (number, count) in [0, 2, 256, 257].enumerated() {
+                var filter = JobFilter()
+                filter.ids = ids.prefix(count).map { JobID(number: JobNumber.of($0)) }
+                let list = JobList(connection, forecasts: true)
+                let jobs = try await list.jobs(of: list.tasks(filter, explains: true), filter)
+                #expect(jobs.count == (count == 0 ? ids.count : count))
+                #expect(node.requests.count == number + 1)
+            }
+        }
+    }
+
+    @Test(.sharesCore, arguments: [0, 40])
+    func `members are asked for singly only if their list lacks them`(listedCount: Int) async throws
+    {
+        var array = TaskView(
+            id: "01900000-0000-7000-8000-000000013d52", state: "complete", command: [],
+            submitted: ""
+        )
+        array.labels = [JobLabel.cpus.setting("1")]
+        let progress = #"{"members":40,"chunks":40,"counts":{"complete":40}}"#
+        array.array = try JSONDecoder().decode(ArrayProgressView.self, from: Data(progress.utf8))
+        let indices = (0..<40).map { UInt32($0) }
+        let map = MemberMapView(
+            members: 40, positions: 0..<40, cellSize: 1, first: indices, last: indices,
+            counts: ["complete": indices.map { _ in 1 }])
+        let members = try indices.map {
+            try FakeNode.text(
+                TaskView(id: "\(array.id)_\($0)", state: "complete", command: [], submitted: ""))
+                + "\n"
+        }
+        try await FakeNode.run { request, _ in
+            if request.path.contains("/members") { return .whole(200, try FakeNode.text(map)) }
+            let isList = request.path.contains("members_of")
+            return .whole(200, members.prefix(isList ? listedCount : 1).joined())
+        } _: { node, connection in
+            let jobs = try await JobList(connection).jobs(of: TaskBrief(array), in: [.completed])
+            #expect(jobs.count == 40 && node.requests.count == 2 + 40 - listedCount)
         }
     }
 
@@ -129,15 +189,12 @@ import Testing
         let variables = Set(spec.environment ?? [])
         #expect(variables.contains("MAGPIE_SLURM_OUTPUT=/work/logs/%j.out"))
         #expect(variables.contains("A=1") && !variables.contains("HOME=/home/a"))
-        #expect(failure { _ = try self.spec("-o ../x", shared: []) }.hasPrefix("--output ../x:"))
+        #expect(failure { _ = try self.spec("-i ../x", shared: []) }.hasPrefix("--input ../x:"))
     }
 
-    @Test(arguments: [true, false])
-    func `a job has the client, or with an old member the released program`(isUpgraded: Bool) throws
-    {
-        let spec = try spec("", isUpgraded: isUpgraded).spec()
-        #expect(spec.options.hasClient == isUpgraded && spec.isSupervisedJob == isUpgraded)
-        #expect(spec.environment.contains { $0.hasPrefix("MAGPIE_SLURM_PROGRAM=") } != isUpgraded)
+    @Test func `a job has the client, which supervises it`() throws {
+        let spec = try spec("").spec()
+        #expect(spec.options.hasClient && spec.isSupervisedJob)
     }
 
     @Test func `GPUs, whole nodes, arrays and warnings become the task's options`() throws {
@@ -172,7 +229,8 @@ import Testing
         ("-x n[1-3]", "--exclude"), ("-w n2 -x n2", "--exclude"), ("-x ./hosts", "a file"),
         ("-w n9", "Invalid node name"), ("-p long -w n1", "--nodelist"),
         ("--gres gpu:h100:1", "gpu=h100"), ("-a 0-100001", "100001 members"),
-        ("--signal=SEGV", "--signal"), ("-o /etc/x", "--output"), ("--begin x", "--begin"),
+        ("--signal=SEGV", "--signal"), ("-o /etc/passwd/x", "--output"), ("-e /dev/tty", "--error"),
+        ("--begin x", "--begin"),
     ])
     func `what cannot be honoured is refused by name`(line: String, words: String) {
         #expect(failure { _ = try spec(line) }.contains(words))

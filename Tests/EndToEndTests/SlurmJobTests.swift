@@ -62,6 +62,7 @@ struct SlurmJobTests {
             try await checkNodeNames()
             try await checkMembers()
             try await checkOutsideSharedFolder()
+            try await checkSecretsAndLocalLogs()
             try await checkOtherUsersAreRefused()
         }
     }
@@ -146,6 +147,13 @@ struct SlurmJobTests {
         let enter = "cd \(top)/local && echo sent > in && "
         #expect(try await output(enter + "sbatch -QW -o out --wrap 'cat in' && cat out") == "sent")
         #expect(try await run(enter + "sbatch --wrap true").errors.contains("client cp "))
+    }
+
+    private func checkSecretsAndLocalLogs() async throws {
+        let submit =
+            "MY_TOKEN=t sbatch -QW -o \(top)/local/log --wrap 'echo x$MY_TOKEN; echo e >&2'"
+        let read = " 2>said && xargs <\(top)/local/log && grep -c 'MY_TOKEN (may be a secret)' said"
+        #expect(try await output(submit + read) == "x e\n1")
     }
 
     private func checkOtherUsersAreRefused() async throws {

@@ -47,6 +47,13 @@ struct UpdateTests {
         grep '^urgent [0-9]* 2' starts; grep '^later [0-9]* 2.* BeginTime' starts
         client slurm scontrol show job "$(grep '^last .*N/A' starts | cut -d ' ' -f 2)" | grep StartTime=2
         client slurm scontrol show job | grep Reason=BeginTime
+        # One list has an array's members, and another the jobs that are named.
+        job=$(client slurm sbatch --parsable -J members --hold --array 2-60:2 --wrap true); client slurm scancel "$job"
+        array=$(client list -o name --name members); exits 130 client wait "$array"
+        listed() { curl -sf --unix-socket "${MAGPIE_NODE#unix:}" "http://node/v1/tasks?$1" | jq -r '.[].id'; }
+        [ "$(listed "members_of=$array&state=canceled")" = "$(seq -f "${array}_%g" 2 2 60)" ]
+        [ -z "$(listed "members_of=$array&state=running")" ]; [ "$(listed "id=${array##*-}")" = "$array" ]
+        [ "$(client slurm sacct -nXP -j "$job" -o JobID,State)" = "$(seq -f "${job}_%g|CANCELLED" 2 2 60)" ]
         client cancel --mine
         """#
 

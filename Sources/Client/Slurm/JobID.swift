@@ -82,6 +82,8 @@ struct JobID: Hashable, Sendable {
 enum JobLabel: String {
     case name, partition, cpus, tasks, memory, minutes, gpus, account, comment, dependency
     case folder, script, output, error, throttle
+    /// Which of `output` and `error` go to the task's log, since the job cannot reach their files.
+    case logged
 
     var key: String { "slurm.\(rawValue)" }
 

@@ -1,7 +1,9 @@
 import APIClient
 import Console
+import Glibc
 package import JobRuntime
 import Model
+import OperatingSystem
 
 /// One of Slurm's commands, as the client provides it.
 protocol SlurmProgram {
@@ -44,6 +46,15 @@ extension SlurmTool {
             return nil
         }
         return (tool, Array(line.dropFirst(3)))
+    }
+
+    /// Writes to standard error, or to the terminal if that is a pipe, since workflow tools hide
+    /// what they capture.
+    static func tellUser(_ bytes: [UInt8]) {
+        let isPiped = Descriptor.errors.rawStatus.map { $0.st_mode & S_IFMT } == S_IFIFO
+        let terminal = isPiped ? Descriptor(path: "/dev/tty", O_WRONLY) : nil
+        Output.write(bytes, to: terminal?.number ?? STDERR_FILENO)
+        withExtendedLifetime(terminal) {}
     }
 
     /// Runs the tool, and returns its exit code.

@@ -10,6 +10,7 @@ struct WorkflowTests {
     private static let scenarios = ["Home", "Runs", "Retry", "Workflow"]
     private static let usual = [
         "goes_as_a_run", "runs_until_its_files_are_here", "fetches_members_as_they_end",
+        "keeps_secrets_here", "writes_logs_anywhere", "waits_for_its_project", "serves_tools",
     ]
     private static let traps = [
         "outlasts_its_poller", "shares_a_folder_with_others", "fails_without_its_files",
@@ -22,7 +23,9 @@ struct WorkflowTests {
     }
 
     @Test(.slow) func `no tool is left waiting for a job's files`() async throws {
-        try await TestCluster.run(of: 1) { try await $0.play(Self.traps, of: Self.scenarios) }
+        try await TestCluster.run(of: 1, options: ["--log-max", "1M"]) {
+            try await $0.play(Self.traps, of: Self.scenarios)
+        }
     }
 
     @Test(.slow, .skipped(for: TestUser.obstacle))

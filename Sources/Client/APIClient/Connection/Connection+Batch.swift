@@ -1,7 +1,7 @@
 import Console
 
 extension Connection {
-    /// How many requests of a batch are under way at once; for more tasks, a bulk request is faster.
+    /// For more tasks than this, a bulk request is faster than a request for each.
     package static let requestsMax = 16
 
     /// Runs `ask` on the items concurrently, and returns the non-nil results in order.
@@ -11,7 +11,10 @@ extension Connection {
         try await withThrowingTaskGroup(of: (Int, Answer?).self) { group in
             var answers = [Answer?](repeating: nil, count: items.count)
             for (position, item) in items.enumerated() {
-                if position >= Self.requestsMax, let (done, answer) = try await group.next() {
+                // A request that waits for a free connection fails after `connectWaitMax`.
+                if position >= HTTPClients.usualConnectionCountMax,
+                    let (done, answer) = try await group.next()
+                {
                     answers[done] = answer
                 }
                 group.addTask { (position, try await ask(item)) }

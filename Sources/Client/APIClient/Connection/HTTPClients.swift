@@ -23,11 +23,14 @@ enum HTTPClients {
     /// How long a node may take to accept a connection.
     static let connectWaitMax: TimeAmount = .seconds(5)
 
+    /// How many connections a client opens to one node, unless it asks for more.
+    static let usualConnectionCountMax = 8
+
     /// The cached HTTP client for a node; it verifies the node's certificate unless `trust` is
     /// `nil`.
     ///
-    /// `silenceMax` is the idle timeout of pending reads. Requests beyond `connectionCountMax`, by
-    /// default 8, wait for a free connection.
+    /// `silenceMax` is the idle timeout of pending reads. Requests beyond `connectionCountMax`
+    /// wait for a free connection.
     static func client(
         for node: String, _ trust: Login.Trust?, silenceMax: Duration? = nil,
         connectionCountMax: Int? = nil
@@ -39,10 +42,8 @@ enum HTTPClients {
             if let known = clients[kind] { return known }
             var configuration = try trust.map(configuration) ?? usual
             if let silenceMax { limitSilence(to: silenceMax, &configuration) }
-            if let connectionCountMax {
-                configuration.connectionPool.concurrentHTTP1ConnectionsPerHostSoftLimit =
-                    connectionCountMax
-            }
+            configuration.connectionPool.concurrentHTTP1ConnectionsPerHostSoftLimit =
+                connectionCountMax ?? usualConnectionCountMax
             let client = HTTPClient(
                 eventLoopGroupProvider: .singleton, configuration: configuration)
             clients[kind] = client

@@ -2,6 +2,7 @@ import APIClient
 import Console
 import ControlAPI
 import Model
+import Slurm
 import Submission
 
 /// The table of `client list` on a terminal, with short IDs, ages and run times, fitted to the
@@ -22,7 +23,7 @@ enum CompactTaskTable {
     static func row(of task: TaskView, now: WallTime) -> [String] {
         var state = ListCommand.shownState(of: task)
         if state == RunState.failed.name, let code = task.exitCode { state += " (\(code))" }
-        let command = task.command.joined(separator: " ").replacing("\n", with: " ")
+        let command = task.listedCommand
         return [
             task.id, state,
             WallTime(api: task.submitted).map { DurationText.rough(now - $0) } ?? "-",

@@ -1,6 +1,7 @@
 import Console
 import ControlAPI
 import Model
+import Slurm
 import Workspace
 
 /// Formats the state of a task's results, and how long they are kept.
@@ -67,7 +68,7 @@ enum ResultText {
             let until = WallTime(api: task.keptUntil).map {
                 hasShortIDs ? day($0, now: now) : ClockZone.local.text($0)
             }
-            let command = task.command.joined(separator: " ").replacing("\n", with: " ")
+            let command = task.listedCommand
             return [
                 hasShortIDs ? ShortID.of(task.id) : task.id, task.state.name,
                 size ?? "-",

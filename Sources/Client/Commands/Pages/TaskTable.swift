@@ -1,5 +1,6 @@
 import Console
 import ControlAPI
+import Slurm
 import Submission
 
 /// The tables of tasks and attempts with full IDs and timestamps.
@@ -12,7 +13,7 @@ enum TaskTable {
     }
 
     static func row(of task: TaskView, isWide: Bool) -> [String] {
-        let command = task.command.joined(separator: " ").replacing("\n", with: " ")
+        let command = task.listedCommand
         var row = [
             task.id, ListCommand.shownState(of: task),
             task.exitCode.map { "\($0)" } ?? "-", task.node ?? "-", "\(task.attempt)",

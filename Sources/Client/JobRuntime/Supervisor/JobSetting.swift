@@ -22,6 +22,8 @@ package enum JobSetting: String, CaseIterable {
     case ulimits
     /// The comma-separated names of the variables that the submitter set.
     case exported
+    /// The line that names the submitter's secrets which the job lacks; it is shown if the job fails.
+    case withheld
     /// Set by the supervisor: when the last requeue was, in milliseconds since 1970.
     case requeued
     /// The step's number, which `srun` sets for its tasks.
@@ -36,7 +38,7 @@ package enum JobSetting: String, CaseIterable {
     /// The settings hidden from the job's own processes.
     static let forSupervisor: [JobSetting] = [
         .mode, .script, .output, .error, .input, .limit, .warning, .umask, .ulimits, .notice,
-        .missing,
+        .missing, .withheld,
     ]
 
     /// The variable's name.

@@ -4,8 +4,8 @@ import Model
 /// Encodes a signal, together with which of a job's processes should get it, as a single real-time
 /// signal.
 ///
-/// This is needed because the API can signal only the job's `Supervisor`. Release 0.3.0 uses the
-/// same numbers.
+/// This is needed because the API can signal only the job's `Supervisor`. Stored jobs rely on
+/// the numbers.
 package enum JobSignal {
     /// Which of a job's processes get a signal.
     package enum Audience: Int32 {

@@ -1,7 +1,7 @@
 import Console
 import Foundation
 import Glibc
-import OperatingSystem
+package import OperatingSystem
 
 /// The value of `--output`, `--error` or `--input`, such as `slurm-%j.out`.
 package struct OutputPattern: Equatable, Sendable {
@@ -67,13 +67,16 @@ package struct OutputPattern: Equatable, Sendable {
 
     /// Creates the file and its folder, and opens it in append mode.
     func create(for variables: Variables) throws -> Descriptor {
-        let path = path(for: variables)
+        try Self.create(path(for: variables), appends: variables["SLURM_OPEN_MODE"] == "a")
+    }
+
+    /// The same for an expanded path; without `appends`, an existing file is emptied.
+    package static func create(_ path: String, appends: Bool) throws -> Descriptor {
         if let slash = path.lastIndex(of: "/") {
             try? FileManager.default.createDirectory(
                 atPath: String(path[...slash]), withIntermediateDirectories: true)
         }
-        let flags =
-            O_WRONLY | O_CREAT | O_APPEND | (variables["SLURM_OPEN_MODE"] == "a" ? 0 : O_TRUNC)
+        let flags = O_WRONLY | O_CREAT | O_APPEND | (appends ? 0 : O_TRUNC)
         return try Descriptor(open(path, flags, 0o666), to: "write the output file \(path)")
     }
 

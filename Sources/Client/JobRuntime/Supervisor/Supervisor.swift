@@ -53,6 +53,9 @@ final class Supervisor {
             while !messengers.isEmpty { handleEvents() }
         } while ending == .requeue
             && !QueueReturn.request(restartCount: restartCount, isPastLimit: isPastLimit)
+        if ending == nil, code != 0, let line = Variables.own[.withheld] {
+            work.report("slurmstepd: \(line)")
+        }
         return switch ending {
         case .requeue: 128 + SIGTERM
         case .cancel: JobProgram.canceledCode

@@ -6,12 +6,14 @@ import Model
 import OperatingSystem
 import Workspace
 
-/// A project's job whose files have not all come back to this machine.
+/// A job whose files have not all come back to this machine.
 struct JobRecord: Codable {
-    /// The top of the project.
-    let folder: String
+    /// The top of the project; `nil` if only `logs` come back.
+    let folder: String?
     /// The node that the job was submitted to.
     let node: String
+    /// The output files that the job cannot reach.
+    var logs: LocalLogs?
     /// The members whose files have come; a single job is member 0.
     var fetched: Set<UInt32> = []
     /// The members whose files cannot come.
@@ -28,10 +30,10 @@ struct JobRecord: Codable {
         return endedCount > fetched.count + lost.count
     }
 
-    /// The state to show: a job runs until its files are here.
+    /// The state to show: a job runs until its files are here, and has failed if they cannot come.
     func shown(_ state: RunState, ofMember index: UInt32) -> RunState {
         guard RunState.finished.contains(state), !fetched.contains(index) else { return state }
-        return !lost.contains(index) ? .running : state == .canceled ? state : .lost
+        return !lost.contains(index) ? .running : state == .complete ? .failed : state
     }
 }
 
@@ -115,6 +117,30 @@ struct JobRecords {
     }
 
     func remove(_ id: String) { unlink("\(folder)/\(id)") }
+
+    /// Notes that a job's files are back, so that it is listed as if it had ended now.
+    func finish(_ id: String) {
+        try? Files.makeDirectory(returnedPath)
+        utimes("\(folder)/\(id)", nil)
+        if rename("\(folder)/\(id)", "\(returnedPath)/\(id)") != 0 { remove(id) }
+    }
+
+    /// Forgets the finished jobs that `squeue` no longer lists; returns when the others came back.
+    @discardableResult
+    func pruneReturned() -> [String: WallTime] {
+        let start = WallTime.now + .seconds(-Squeue.endedSeconds)
+        var times: [String: WallTime] = [:]
+        for id in Files.names(in: returnedPath) {
+            if let time = Files.written("\(returnedPath)/\(id)"), time >= start {
+                times[id] = time
+            } else {
+                unlink("\(returnedPath)/\(id)")
+            }
+        }
+        return times
+    }
+
+    private var returnedPath: String { "\(folder)/returned" }
 
     /// Forgets an old job that `node` does not list; returns whether its files have never come.
     func expire(_ id: String, unknownTo node: String) -> Bool {

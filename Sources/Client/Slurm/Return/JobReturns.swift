@@ -9,10 +9,12 @@ import OperatingSystem
 /// What `squeue`, `sacct` and `scontrol` know of the jobs whose files are still to come back.
 struct JobReturns: Sendable {
     /// The recorded jobs, as the cluster had them before the command's own list.
-    private(set) var tasks: [TaskBrief] = []
+    private var tasks: [TaskBrief] = []
     /// The records of arrays and of ended jobs; that of another job says nothing yet.
     private var records: [String: JobRecord] = [:]
     private var ids: Set<String> = []
+    /// The jobs whose files have come back lately, and when.
+    private var returned: [(task: TaskBrief, time: WallTime)] = []
 
     /// How long a command waits for a fetch, which then goes on without it.
     private static let waitMax: Duration = .seconds(10)
@@ -24,20 +26,23 @@ struct JobReturns: Sendable {
     /// Knows of no job.
     init() {}
 
-    /// Looks the recorded jobs up.
-    init(_ store: JobRecords, _ connection: Connection) async throws {
-        guard let all = store.ids.nonEmpty else { return }
+    /// Looks the recorded jobs up, and those that have `returned`.
+    init(_ store: JobRecords, _ connection: Connection, returned: [String: WallTime] = [:])
+        async throws
+    {
+        let recorded = store.ids
+        guard let all = (recorded + returned.keys).nonEmpty else { return }
         let wanted = Set(all)
         tasks = try await connection.briefs(
             submitter: try await connection.access().name,
             window: TaskWindow(since: JobRecords.start(of: all))
         ).filter { wanted.contains($0.id) }
-        for id in wanted.subtracting(tasks.map(\.id))
+        for id in Set(recorded).subtracting(tasks.map(\.id))
         where store.expire(id, unknownTo: connection.name) {
             Output.notice(
                 "job \(JobNumber.of(id)) is no longer kept, and its files have not come back")
         }
-        read(store)
+        read(store, returned: returned)
     }
 
     /// Connects to the node; while jobs are recorded, it waits for one that restarts.
@@ -55,7 +60,7 @@ struct JobReturns: Sendable {
     /// Fetches the files of the recorded jobs that have ended, whichever jobs a command is about.
     static func fetching(_ connection: Connection) async throws -> JobReturns {
         guard let store = JobRecords() else { return JobReturns() }
-        var returns = try await JobReturns(store, connection)
+        var returns = try await JobReturns(store, connection, returned: store.pruneReturned())
         try await returns.fetch(store)
         return returns
     }
@@ -94,18 +99,14 @@ struct JobReturns: Sendable {
             _ = try await onThread {
                 Descriptor(process: fetch.id)?.awaitInput(until: .now + Self.waitMax)
             }
-            read(store)
+            read(store, returned: store.pruneReturned())
         }
         guard Files.exists(store.messagesPath), let lock = await store.lock(until: .now) else {
             return
         }
-        // A tool that reads this command through a pipe would hide the lines from its user.
-        var status = stat()
-        let isPiped = fstat(STDERR_FILENO, &status) == 0 && status.st_mode & S_IFMT == S_IFIFO
-        let terminal = isPiped ? Descriptor(path: "/dev/tty", O_WRONLY) : nil
-        Output.write(Files.read(store.messagesPath) ?? [], to: terminal?.number ?? STDERR_FILENO)
+        SlurmTool.tellUser(Files.read(store.messagesPath) ?? [])
         unlink(store.messagesPath)
-        withExtendedLifetime((lock, terminal)) {}
+        withExtendedLifetime(lock) {}
     }
 
     /// Whether a job of a project was canceled, and was not known to have ended.
@@ -122,6 +123,12 @@ struct JobReturns: Sendable {
             < running.count
     }
 
+    /// The jobs that a list needs whenever they have ended: the recorded ones, and those whose
+    /// files have come since `start`.
+    func tasks(listedSince start: WallTime?) -> [TaskBrief] {
+        tasks + returned.filter { $0.time >= start ?? $0.time }.map(\.task)
+    }
+
     /// The jobs with files to fetch, in the order in which they have ended.
     var due: [(task: TaskBrief, record: JobRecord)] {
         tasks.compactMap { task in records[task.id].map { (task: task, record: $0) } }
@@ -132,20 +139,24 @@ struct JobReturns: Sendable {
     /// The state to show for a job, or for a member of an array.
     func shown(_ state: RunState, of id: String, member index: UInt32 = 0) -> RunState {
         guard ids.contains(id) else { return state }
-        return (records[id] ?? JobRecord(folder: "", node: "")).shown(state, ofMember: index)
+        return (records[id] ?? JobRecord(folder: nil, node: "")).shown(state, ofMember: index)
     }
 
     /// The same for a whole brief.
     func shown(_ run: TaskBrief, of id: String, member index: UInt32 = 0) -> TaskBrief {
-        var run = run
-        run.state = shown(run.state, of: id, member: index)
-        return run
+        var listed = run
+        listed.state = shown(run.state, of: id, member: index)
+        if listed.state == .failed, run.state == .complete { listed.exitCode = JobLoss.exitCode }
+        return listed
     }
 
-    private mutating func read(_ store: JobRecords) {
+    private mutating func read(_ store: JobRecords, returned times: [String: WallTime]) {
         records = [:]
         for task in tasks where task.isTerminal || task.array != nil {
             records[task.id] = store.record(of: task.id)
+        }
+        for task in tasks where task.isTerminal && records[task.id] == nil {
+            if let time = times[task.id] { returned.append((task, time)) }
         }
         tasks.removeAll { ($0.isTerminal || $0.array != nil) && records[$0.id] == nil }
         ids = Set(tasks.map(\.id))

@@ -72,77 +72,79 @@ struct JobFilter {
 /// Finds jobs through the API's lists of tasks and members.
 struct JobList: Sendable {
     private let connection: Connection
-    /// Whether each task must have its `whole` view.
-    private let isWhole: Bool
+    /// Whether each task has its `whole` view, and the next waiting ones their latest starts.
+    private let forecasts: Bool
     private var returns = JobReturns()
 
     /// The maximum number of array members in one request.
     private static let pageSize = 10_000
 
-    /// From how many job numbers on one list of all tasks is faster than a request for each.
-    private static let listedCountMin = 256
-
-    /// How many of a submitter's listed jobs get a latest start; each plays the queue up to its turn.
-    private static let forecastsMax = 256
-
-    init(_ connection: Connection, isWhole: Bool = false) {
-        (self.connection, self.isWhole) = (connection, isWhole)
+    init(_ connection: Connection, forecasts: Bool = false) {
+        (self.connection, self.forecasts) = (connection, forecasts)
     }
 
     /// First fetches the files of ended jobs; until those are here, a job is listed as running.
-    init(fetchingFrom connection: Connection, isWhole: Bool = false) async throws {
-        self.init(connection, isWhole: isWhole)
+    init(fetchingFrom connection: Connection, forecasts: Bool = false) async throws {
+        self.init(connection, forecasts: forecasts)
         returns = try await JobReturns.fetching(connection)
     }
 
     /// The tasks and arrays that may have matching jobs, oldest first; with `explains`, waiting
     /// ones have their reasons.
     func tasks(_ filter: JobFilter, explains: Bool = false) async throws -> [TaskBrief] {
-        var found: [TaskBrief]
-        if filter.ids.isEmpty {
-            // If ended jobs are wanted, the node must not filter by state: an ended array member
-            // may belong to a running array. So may a waiting one.
-            let isOpenOnly = filter.states.isSubset(of: [.pending, .running])
-            found = try await connection.briefs(
-                in: filter.states == [.running] ? [.running] : isOpenOnly ? RunState.open : [],
-                submitter: filter.users.count == 1 ? filter.users[0] : nil,
-                window: TaskWindow(since: isOpenOnly ? nil : filter.since), explains: explains,
-                isWhole: isWhole)
-            let listed = returns.tasks.isEmpty ? [] : Set(found.map(\.id))
-            if let ended = returns.tasks.filter({ !listed.contains($0.id) }).nonEmpty {
-                found = (found + ended).sorted { $0.id < $1.id }
-            }
+        guard filter.ids.isEmpty else {
+            return try await tasks(numbered: Set(filter.ids.map(\.number)), explains: explains)
+                .filter(filter.admits)
+        }
+        var query = query(explains: explains)
+        if filter.users.count == 1 { query.submitter = filter.users[0] }
+        // If ended jobs are wanted, the node must not filter by state: an ended array member
+        // may belong to a running array. So may a waiting one.
+        if filter.states.isSubset(of: [.pending, .running]) {
+            query.states = filter.states == [.running] ? [.running] : RunState.open
         } else {
-            found = try await tasks(numbered: Set(filter.ids.map(\.number)), explains: explains)
+            query.window = TaskWindow(since: filter.since)
         }
-        found.removeAll { !filter.admits($0) }
-        // An older node's list has no reasons.
-        guard explains, filter.states.contains(.pending) else { return found }
-        return try await replacing(in: found, where: { $0.lacksReason }) {
-            try await connection.task(ifKept: $0.id)
+        var found = try await connection.briefs(query)
+        let late = returns.tasks(listedSince: filter.since)
+        let listed = late.isEmpty ? [] : Set(found.map(\.id))
+        if let ended = late.filter({ !listed.contains($0.id) }).nonEmpty {
+            found = (found + ended).sorted { $0.id < $1.id }
         }
+        return found.filter(filter.admits)
     }
 
     /// The tasks that have these job numbers, oldest first.
     ///
     /// - Throws: `ServerError` if several tasks have one of the numbers.
     func tasks(numbered numbers: Set<Int>, explains: Bool = false) async throws -> [TaskBrief] {
-        var (found, rest) = ([TaskBrief](), numbers)
-        if numbers.count >= Self.listedCountMin {
-            var seen: Set<Int> = []
-            rest = []
-            for task in try await connection.briefs(explains: explains, isWhole: isWhole) {
-                let number = JobNumber.of(task.id)
-                guard numbers.contains(number) else { continue }
-                if seen.insert(number).inserted { found.append(task) } else { rest.insert(number) }
+        if numbers.count == 1, let number = numbers.first {
+            var task = try await JobID(number: number).task(connection)
+            if forecasts, let id = task?.id, task?.waiting != nil {
+                task = try await connection.forecast(of: id)
             }
-            guard !rest.isEmpty else { return found }
-            found.removeAll { rest.contains(JobNumber.of($0.id)) }
+            return task.map { [TaskBrief($0)] } ?? []
         }
-        found += try await Connection.each(Array(rest)) {
-            try await JobID(number: $0).task(connection).map { TaskBrief($0) }
+        var query = query(explains: explains)
+        if numbers.count <= QueueQuery.idCountMax {
+            query.ids = numbers.compactMap { ShortID.suffix(ofJob: $0) }
         }
-        return found.sorted { $0.id < $1.id }
+        let found = try await connection.briefs(query).filter {
+            numbers.contains(JobNumber.of($0.id))
+        }
+        var seen: Set<Int> = []
+        if let twin = found.first(where: { !seen.insert(JobNumber.of($0.id)).inserted }) {
+            // The node refuses this number, and names its tasks.
+            _ = try await JobID(number: JobNumber.of(twin.id)).task(connection)
+        }
+        return found
+    }
+
+    private func query(explains: Bool) -> QueueQuery {
+        var query = QueueQuery()
+        query.explains = explains
+        query.forecasts = forecasts
+        return query
     }
 
     /// The jobs of `tasks` that match the filter.
@@ -156,31 +158,6 @@ struct JobList: Sendable {
         }
     }
 
-    /// Adds the reason and the latest start of each submitter's next waiting tasks, and the start
-    /// time of all that wait for one.
-    func forecasting(_ tasks: [TaskBrief]) async throws -> [TaskBrief] {
-        let next = Dictionary(grouping: tasks.filter(\.mayWait), by: \.submitter).values.flatMap {
-            $0.sorted { ($1.priority ?? 0, $0.id) < ($0.priority ?? 0, $1.id) }
-                .prefix(Self.forecastsMax).map(\.id)
-        }
-        let wanted = Set(next + tasks.filter { $0.waitKind == "start_time" }.map(\.id))
-        return try await replacing(in: tasks, where: { wanted.contains($0.id) }) {
-            try await connection.forecast(of: $0.id)
-        }
-    }
-
-    /// Fetches some of the tasks again, and drops those that are gone.
-    private func replacing(
-        in tasks: [TaskBrief], where isWanted: @escaping @Sendable (TaskBrief) -> Bool,
-        _ fetch: @escaping @Sendable (TaskBrief) async throws -> TaskView?
-    ) async throws -> [TaskBrief] {
-        guard tasks.contains(where: isWanted) else { return tasks }
-        return try await Connection.each(tasks) { task in
-            guard isWanted(task) else { return task }
-            return try await fetch(task).map { TaskBrief($0) }
-        }
-    }
-
     /// The jobs to list for a task; an array submitted by `client run` is listed as a single job.
     func jobs(of task: TaskBrief, in states: Set<JobState>, only wanted: Set<UInt32>? = nil)
         async throws -> [Job]
@@ -189,7 +166,8 @@ struct JobList: Sendable {
             let job = Job(returns.shown(task, of: task.id))
             return states.contains(job.state) && wanted == nil ? [job] : []
         }
-        let all = try await members(of: task, count: array.members).map {
+        let members = try await self.members(of: task, count: array.members)
+        let all = members.map {
             (index: $0.index, state: returns.shown($0.state, of: task.id, member: $0.index))
         }
         let chosen = all.filter { wanted?.contains($0.index) ?? true }
@@ -200,11 +178,11 @@ struct JobList: Sendable {
             isStale($0.state) || $0.state != .queued && asked.contains($0.state)
         }
         let last = all.last?.index
-        var jobs = try await Connection.each(begun.map(\.index)) { index -> Job? in
-            let member = try await connection.task(ifKept: "\(task.id)_\(index)")
-            return member.map { returns.shown(TaskBrief($0), of: task.id, member: index) }.map {
-                Job(task: task, part: .member(index, last: last), state: JobState($0), run: $0)
-            }
+        let indices = Set(begun.map(\.index))
+        var jobs = try await runs(of: task, members.filter { indices.contains($0.index) }).map {
+            let run = returns.shown($0.run, of: task.id, member: $0.index)
+            return Job(
+                task: task, part: .member($0.index, last: last), state: JobState(run), run: run)
         }
         let queued = chosen.filter { $0.state == .queued && !isStale($0.state) }
         if !queued.isEmpty {
@@ -214,8 +192,45 @@ struct JobList: Sendable {
         return jobs.filter { states.contains($0.state) }
     }
 
+    /// A single job, or a member of an array.
+    struct Part {
+        /// The member's index; 0 for a single job.
+        let index: UInt32
+        let id: String
+        /// Whether it has its array's own job number.
+        let isLast: Bool
+    }
+
+    /// The members of an array that have ended, or else the job itself.
+    func endedParts(of task: TaskBrief) async throws -> [Part] {
+        guard let array = task.array else { return [Part(index: 0, id: task.id, isLast: true)] }
+        let all = try await members(of: task, count: array.members)
+        return all.filter { task.isTerminal || RunState.finished.contains($0.state) }.map {
+            Part(index: $0.index, id: "\(task.id)_\($0.index)", isLast: $0.index == all.last?.index)
+        }
+    }
+
+    /// Reads members of an array from one list, and singly if they are few or the list lacks them.
+    private func runs(of array: TaskBrief, _ members: [(index: UInt32, state: RunState)])
+        async throws -> [(index: UInt32, run: TaskBrief)]
+    {
+        var listed: [String: TaskBrief] = [:]
+        if members.count > Connection.requestsMax {
+            var query = QueueQuery()
+            query.array = array.id
+            query.states = Array(Set(members.map(\.state)))
+            for run in try await connection.briefs(query) { listed[run.id] = run }
+        }
+        return try await Connection.each(members.map(\.index)) {
+            [listed] index -> (index: UInt32, run: TaskBrief)? in
+            let id = "\(array.id)_\(index)"
+            if let run = listed[id] { return (index, run) }
+            return try await connection.task(ifKept: id).map { (index, TaskBrief($0)) }
+        }
+    }
+
     /// The index and state of each of an array's members.
-    func members(of task: TaskBrief, count: Int) async throws
+    private func members(of task: TaskBrief, count: Int) async throws
         -> [(index: UInt32, state: RunState)]
     {
         var members: [(index: UInt32, state: RunState)] = []
@@ -228,9 +243,4 @@ struct JobList: Sendable {
         }
         return members.sorted { $0.index < $1.index }
     }
-}
-
-extension TaskBrief {
-    fileprivate var mayWait: Bool { state == .queued || array?.counts[.queued] ?? 0 > 0 }
-    fileprivate var lacksReason: Bool { waitKind == nil && mayWait && whole != nil }
 }

@@ -50,8 +50,10 @@ package struct JobOutput {
         else { return nil }
         var all: [(pattern: String, descriptor: Int32)] = [(output, 1)]
         if let error = task[.error], error != output { all.append((error, 2)) }
+        let logged = task[.logged]?.fields(separatedBy: ",") ?? []
         streams = all.filter {
             !["/dev/null", "none"].contains($0.pattern)
+                && !logged.contains($0.descriptor == 1 ? "output" : "error")
                 && (selection.isError == nil || selection.isError == ($0.descriptor == 2))
         }
         (job, self.selection, api) = (task, selection, BlobAPI(connection))
@@ -76,7 +78,9 @@ package struct JobOutput {
         guard follows else {
             let begun = try await JobList(api.connection).jobs(
                 of: TaskBrief(job), in: Set(JobState.allCases))
-            for member in begun.compactMap(\.run?.whole) { try await print(member, follows: false) }
+            for member in begun.compactMap(\.run) {
+                try await print(api.connection.task(member.id), follows: false)
+            }
             return
         }
         for index in try IndexRanges(array.indices).indices {
@@ -197,7 +201,7 @@ package struct JobOutput {
     /// The paths that the supervisor may have made of a pattern.
     ///
     /// An array's last member has the array's own number, but a retry does not show which is last.
-    private static func paths(for pattern: String, of run: TaskView, in job: TaskView) -> [String] {
+    static func paths(for pattern: String, of run: TaskView, in job: TaskView) -> [String] {
         let (array, index) = (JobNumber.of(run.member?.array ?? run.id), run.member?.index)
         let numbers = index.map { [JobNumber.of(member: $0, in: array, last: nil)] } ?? []
         return (numbers + [array]).map { number in

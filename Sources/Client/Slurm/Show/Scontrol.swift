@@ -67,8 +67,8 @@ struct Scontrol: SlurmProgram {
         var filter = try await JobFilter(arguments, connection)
         filter.ids = try JobID.list(id.map { [$0] } ?? [])
         filter.since = .now + .seconds(-Squeue.endedSeconds)
-        let list = try await JobList(fetchingFrom: connection, isWhole: true)
-        let tasks = try await list.forecasting(list.tasks(filter, explains: id == nil))
+        let list = try await JobList(fetchingFrom: connection, forecasts: true)
+        let tasks = try await list.tasks(filter, explains: true)
         let jobs = try await list.jobs(of: tasks, filter)
         guard jobs.isEmpty else { return jobs.forEach { write(Self.record(of: $0)) } }
         guard id != nil else { return Output.line("No jobs in the system") }

@@ -91,14 +91,13 @@ struct Squeue: SlurmProgram {
             ?? (arguments.has("start") ? [.pending] : [.pending, .running])
         filter.since = .now + .seconds(-Self.endedSeconds)
         let findsStart = format.fields.contains { $0.letter == "S" }
-        let list = try await JobList(fetchingFrom: connection, isWhole: findsStart)
+        let list = try await JobList(fetchingFrom: connection, forecasts: findsStart)
         let explains = format.fields.contains { "RrS".contains($0.letter) }
-        var tasks = try await list.tasks(filter, explains: explains)
+        let tasks = try await list.tasks(filter, explains: explains)
         if ids.count == 1, tasks.isEmpty, try await ids[0].task(connection) == nil {
             Output.error("slurm_load_jobs error: Invalid job id specified")
             throw ClientExit(1)
         }
-        if findsStart { tasks = try await list.forecasting(tasks) }
         var jobs = try await list.jobs(of: tasks, filter)
         if arguments.has("array") { jobs = jobs.flatMap(Self.eachMember) }
         let hasHeader = !arguments.has("noheader")

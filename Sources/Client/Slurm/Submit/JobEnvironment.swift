@@ -6,10 +6,12 @@ import Submission
 import Workspace
 
 /// The submitter's variables that a job gets, as selected by `--export`.
+///
+/// As with `client run`, a secret or a network device goes only if the user names it.
 struct JobEnvironment {
     private(set) var variables: [String: String] = [:]
-    /// A notice about the variables that are withheld because they name a network device.
-    private(set) var notice: String?
+    /// The secrets and network devices that the job does not get.
+    private(set) var withheld: [String: String] = [:]
 
     /// The login variables, which a job gets even with `--export=NONE`.
     private static let login = ["HOME", "USER", "LOGNAME", "SHELL"]
@@ -17,9 +19,11 @@ struct JobEnvironment {
     private static let inherited = ["SLURM_ARRAY_TASK_ID"]
 
     /// Selects a job's variables from the caller's (`own`), always including those in `--export`.
+    ///
+    /// `ALL` includes the secrets that are `named`.
     init(
         export: String?, own: [String: String], isShared: Bool, hasHostNetwork: Bool,
-        softwareFolders: [String] = []
+        softwareFolders: [String] = [], named: [String] = []
     ) {
         let list = ExportList(export ?? "ALL")
         variables = own.filter { name, _ in
@@ -31,14 +35,39 @@ struct JobEnvironment {
         if list.takesAll, !isShared, !softwareFolders.isEmpty {
             variables["PATH"] = NodeSoftware.searchPath(of: own, in: softwareFolders)
         }
-        let devices = variables.filter { !hasHostNetwork && VariableNames.choosesNetwork($0, $1) }
-        for name in devices.keys { variables[name] = nil }
-        for (name, value) in list.items { variables[name] = value ?? own[name] }
-        let staying = devices.keys.filter { variables[$0] == nil }.sorted()
-        notice = staying.first.map {
-            "variables that stay here: \(staying.joined(separator: ", ")) (the job lacks this "
-                + "machine's network devices); to send one, add: --export=ALL,\($0)"
+        // A tool's own `--export=ALL` overrides SBATCH_EXPORT, whose names still count. So do the
+        // variables that a submitting job was given.
+        let allowed =
+            named + (list.items + ExportList(own["SBATCH_EXPORT"] ?? "").items).map(\.name)
+        withheld = variables.filter { name, value in
+            let isSecret =
+                VariableNames.isSecret(name, value: value)
+                && !VariableNames.localPaths.contains(name)
+            let isDevice = !hasHostNetwork && VariableNames.choosesNetwork(name, value)
+            return (isSecret || isDevice) && !allowed.contains(name)
+                && JobSite.current?.variables[name] != value
         }
+        for name in withheld.keys { variables[name] = nil }
+        for (name, value) in list.items { variables[name] = value ?? own[name] }
+    }
+
+    /// Names the withheld variables as `client run` would, except those that a project has `set`.
+    ///
+    /// - Returns: The line that names the secrets again if the job fails.
+    func warn(
+        of command: [String], in folder: JobFolder, as tool: SlurmTool, except set: [String] = []
+    ) -> String? {
+        let staying = ExportedVariables(withheldFromJob: withheld.filter { !set.contains($0.key) })
+        {
+            let value = Shell.quoted("ALL,\($0)")
+            return (tool == .sbatch ? "set SBATCH_EXPORT=\(value), or " : "")
+                + "add: --export=\(value)"
+        }
+        let project = folder.project ?? Project(around: folder.path)
+        for line in staying.notices(in: project, for: command) {
+            SlurmTool.tellUser(Array("\(tool): \(TerminalText.escaped(line))\n".utf8))
+        }
+        return staying.secretsText
     }
 
     /// This process's variables that are valid UTF-8.

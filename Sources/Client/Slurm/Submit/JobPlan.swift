@@ -39,9 +39,13 @@ struct JobPlan {
     let cpus: Int
     /// The request for the job; the client must be in the job's folder when it submits the request.
     private(set) var request = RunRequest(command: [])
+    /// The submitter's variables.
+    let environment: JobEnvironment
+    /// The output files that the client writes, since the job cannot reach them.
+    private(set) var logs: LocalLogs?
     private var variables: [String: String]
 
-    /// The maximum array size; `squeue` and `sacct` send a request for each started member.
+    /// The maximum array size; `squeue` and `sacct` hold a line for each started member.
     static let membersMax = 100_001
     /// The maximum number of times that a job may requeue itself.
     private static let requeuesMax = 1_000
@@ -62,12 +66,12 @@ struct JobPlan {
         nodeCount = resources.nodeCount
         (self.name, partition, cpus) = (name, placement.partition, resources.cpus)
         let software = NodeSoftware.folders(of: placement.nodes)
-        let environment = JobEnvironment(
+        environment = JobEnvironment(
             export: arguments["export"], own: origin.variables, isShared: origin.folder.isShared,
             hasHostNetwork: origin.access.hostNetwork == true,
-            softwareFolders: origin.folder.project == nil ? software : [])
+            softwareFolders: origin.folder.project == nil ? software : [],
+            named: origin.folder.project?.file.variables ?? [])
         variables = environment.variables
-        request.advice = environment.notice
         resources.reserve(in: &spec)
         request.files.here = !origin.folder.isShared
         if origin.folder.project == nil { spec.data = Self.dataSets(in: origin.folder) }
@@ -94,17 +98,10 @@ struct JobPlan {
         try readTimes(arguments, work)
         try readQueueing(arguments)
         try readArray(arguments)
-        // If a node is too old to run the supervisor, the submission fails with that node's name.
-        if origin.access.withClient == true || Self.needsSupervisor(work, arguments) {
-            spec.container.withClient = true
-            spec.command = [TaskClient.supervisor, JobProgram.Role.job.rawValue]
-            self[.gpus] = "\(resources.gpus)"
-            self[.ulimits] = try SoftLimits(propagating: arguments["propagate"]).description
-        } else {
-            variables["MAGPIE_SLURM_PROGRAM"] = ReleasedJobProgram.text(
-                hasSeveralNodes: nodeCount > 1)
-            spec.command = ["/bin/bash", "-pc", #"eval "$MAGPIE_SLURM_PROGRAM""#, "slurmstepd"]
-        }
+        spec.container.withClient = true
+        spec.command = [TaskClient.supervisor, JobProgram.Role.job.rawValue]
+        self[.gpus] = "\(resources.gpus)"
+        self[.ulimits] = try SoftLimits(propagating: arguments["propagate"]).description
         try read(work, arguments, origin.folder)
         spec.environment = variables.map { "\($0.key)=\($0.value)" }.sorted()
     }
@@ -139,15 +136,6 @@ struct JobPlan {
     private subscript(setting: JobSetting) -> String? {
         get { variables[setting.name] }
         set { variables[setting.name] = newValue }
-    }
-
-    /// Whether the job needs the supervisor, because release 0.3.0's shell script cannot run it.
-    private static func needsSupervisor(_ work: Work, _ arguments: SlurmArguments) -> Bool {
-        switch work {
-        case _ where arguments.has("overcommit"), .allocation: true
-        case .step: arguments["mpi"] == "pmi2" || arguments.has("wait")
-        case .script, .terminal: false
-        }
     }
 
     private var spec: SpecView {
@@ -285,8 +273,10 @@ struct JobPlan {
         throws
     {
         if let mode = try arguments.openMode { variables["SLURM_OPEN_MODE"] = mode }
-        var files: [String: String] = [:]
-        for name in ["output", "error", "input"] {
+        if case .script = work { logs = try LocalLogs(arguments, in: folder) }
+        var files = logs?.places ?? [:]
+        label(.logged, files.keys.sorted().nonEmpty?.joined(separator: ","))
+        for name in ["output", "error", "input"] where files[name] == nil {
             files[name] = try arguments[name].map { try folder.place(of: $0, for: name) }
         }
         switch work {

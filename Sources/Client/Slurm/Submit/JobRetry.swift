@@ -3,6 +3,7 @@ import Console
 package import ControlAPI
 import Foundation
 import JobRuntime
+import Model
 import OperatingSystem
 package import Submission
 import Workspace
@@ -77,6 +78,23 @@ extension TaskView {
     package var jobID: String? {
         isSlurmJob
             ? "\(JobNumber.of(member?.array ?? id))" + (member.map { "_\($0.index)" } ?? "") : nil
+    }
+
+    /// The command as a list shows it: for a job, what its supervisor runs.
+    package var listedCommand: String {
+        var words = command
+        if isSlurmJob, command.first == TaskClient.supervisor {
+            let arguments = Array(command.dropFirst(2))
+            if self[.output] != nil {
+                let script = self[.script].map { LocalPath($0).name ?? $0 }
+                words = [script ?? "sbatch"] + arguments
+            } else if let mark = arguments.firstIndex(of: "--") {
+                words = Array(arguments[(mark + 1)...])
+            } else {
+                words = arguments.nonEmpty ?? [self[.name] ?? "salloc"]
+            }
+        }
+        return words.joined(separator: " ").replacing("\n", with: " ")
     }
 
     /// A job's folder and batch script on its submitter's machine.

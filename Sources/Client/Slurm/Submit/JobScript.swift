@@ -148,7 +148,7 @@ package struct JobScript {
 
     /// Splits `text` into words as a shell does, honouring quotes and backslashes, and stopping at
     /// a comment.
-    private static func words(in text: Substring) throws -> [String] {
+    static func words(in text: Substring) throws -> [String] {
         var words: [String] = []
         var (word, quote, rest): (String?, Character?, Substring) = (nil, nil, text)
         while let character = rest.popFirst(), character != "#" || quote != nil {

@@ -39,16 +39,6 @@ struct JobSubmission {
                 "\(tool): warning: --licenses are counted for each node, not for the cluster")
         }
         if let text = arguments["gpu-bind"] { _ = GPUBinding(text, warningAs: tool) }
-        for name in ["propagate", "gpu-bind"]
-        where origin.access.withClient != true && arguments.has(name) {
-            Output.error("\(tool): warning: --\(name) is ignored until every node is upgraded")
-        }
-        if origin.access.withClient != true, case .script(let script, _, _) = work,
-            let name = ["sbatch", "squeue", "sacct", "scancel"].first(where: script.text.contains)
-        {
-            Output.error(
-                "\(tool): warning: \(name) fails inside a job until every node is upgraded")
-        }
         if let wanted = arguments["partition"], wanted != plan.partition {
             Output.error("\(tool): warning: of \(wanted), only \(plan.partition) is used")
         }
@@ -57,6 +47,16 @@ struct JobSubmission {
         }
         request = plan.request
         if let project = folder.project { try request.send(work.words, from: project) }
+        if case .script(let script, _, _) = work, request.spec.container.network != "host" {
+            try script.checkWithoutNetwork()
+        }
+        // The steps of `salloc` bring their own variables, and name those that stay.
+        let set = (request.spec.environment ?? []).compactMap { $0.keyAndValue?.key }
+        if tool != .salloc,
+            let line = plan.environment.warn(of: work.words, in: folder, as: tool, except: set)
+        {
+            request.spec.environment?.append("\(JobSetting.withheld.name)=\(line)")
+        }
         request.parents = try await dependencies.find(
             name: plan.name, submitter: origin.access.name, isArray: arguments.has("array"),
             in: folder, connection)

@@ -11,7 +11,7 @@ enum MailTypes {
 
     /// The value of `--notify` for these mail types; `nil` for the usual events.
     ///
-    /// An unknown type only gets a warning, since earlier releases accepted any.
+    /// An unknown type only gets a warning, since it does not change the job's result.
     static func events(_ types: [String]) -> String? {
         let events = types.compactMap { type in
             let event = names.first { $0.key == type.uppercased() }?.value

@@ -29,9 +29,11 @@ enum OutsideStep {
         let isShared = task.spec?.files == nil
         let folder = try JobFolder(nil, shared: connection.isOnThisMachine ? shared : [])
         let own = JobEnvironment(
-            export: nil, own: JobEnvironment.ofProcess(warningAs: .srun), isShared: isShared,
-            hasHostNetwork: task.spec?.container.network == "host")
-        Output.notice(own.notice)
+            export: "ALL,\(arguments["export"] ?? "")",
+            own: JobEnvironment.ofProcess(warningAs: .srun), isShared: isShared,
+            hasHostNetwork: task.spec?.container.network == "host",
+            named: task.spec?.environment ?? [])
+        let secrets = own.warn(of: arguments.operands, in: folder, as: .srun)
         let settings: [JobSetting: String] = [
             .exported: own.variables.keys.joined(separator: ","),
             .umask: String(umask(0), radix: 8),
@@ -49,7 +51,12 @@ enum OutsideStep {
             own.variables.map { "\($0)=\($1)" } + settings.map { "\($0.name)=\($1)" }
         let terminal = arguments.has("pty") ? try Terminal(isRead: true, command: "exec") : nil
         request = try request.completed(hasTerminal: terminal != nil)
-        try await enter { try await connection.pinned().exec(request, in: target, terminal) }
+        do {
+            try await enter { try await connection.pinned().exec(request, in: target, terminal) }
+        } catch let end as ClientExit where end.code != 0 {
+            if let secrets { Output.error("srun: \(secrets)") }
+            throw end
+        }
     }
 
     /// Maps the shell's current folder to its path in the job.

@@ -25,6 +25,7 @@ extension RunRequest {
     mutating func send(_ words: [String], from project: Project) throws {
         try apply(project, for: .executor)
         files.jobWords = words
+        files.jobEnvironments = JobScript.condaEnvironments(namedBy: words)
     }
 }
 

@@ -46,8 +46,10 @@ struct Sbatch: SlurmProgram {
         }
         var submission = try await job.request.prepare(on: job.connection).submission
         submission.isAttached = arguments.has("wait")
-        if let project = job.folder.project, let id = submission.request.id {
-            try JobRecords.add(id, JobRecord(folder: project.top, node: job.connection.name))
+        let record = JobRecord(
+            folder: job.folder.project?.top, node: job.connection.name, logs: job.plan.logs)
+        if record.folder != nil || record.logs != nil, let id = submission.request.id {
+            try JobRecords.add(id, record)
         }
         let reply: SubmitReply
         do {
@@ -65,6 +67,11 @@ struct Sbatch: SlurmProgram {
             Output.line("Submitted batch job \(number)")
         }
         guard !arguments.has("wait") else { return try await wait(for: reply.task, of: job) }
+        if let files = record.logs?.patterns, record.folder == nil {
+            Output.error(
+                "sbatch: the job cannot reach \(files.joined(separator: " or ")); once it has ended, "
+                    + "the next squeue, sacct or scontrol here writes its output there")
+        }
         guard !job.folder.isShared else { return }
         if let project = job.folder.project {
             guard project.isFirstTime(for: "sbatch") else { return }
@@ -81,6 +88,12 @@ struct Sbatch: SlurmProgram {
     /// or with 1 on any other failure.
     private func wait(for task: TaskView, of job: JobSubmission) async throws {
         let ended = try await job.end(of: task)
+        if let logs = job.plan.logs {
+            for part in try await JobList(job.connection).endedParts(of: TaskBrief(ended)) {
+                try await logs.write(
+                    for: job.connection.task(part.id), isLast: part.isLast, job.connection)
+            }
+        }
         JobRecords()?.remove(task.id)
         guard ended.state != .complete else { return }
         let failed = try await JobList(job.connection).jobs(of: TaskBrief(ended), in: [.failed])

@@ -4,7 +4,7 @@ import ControlAPI
 import OperatingSystem
 
 /// The exported variables that are sent with a project's task, and why others are withheld.
-struct ExportedVariables: Sendable {
+package struct ExportedVariables: Sendable {
     enum Cause: String {
         case function = "a shell function"
         case hardware = "chosen for this machine"
@@ -26,6 +26,10 @@ struct ExportedVariables: Sendable {
     var homeOption: @Sendable (String) -> String? = { _ in nil }
 
     private let shell: [String: String]
+    /// Says how to send the variable of that name.
+    private var sending: @Sendable (String) -> String = {
+        "list it under env in \(ProjectFile.name), or add: --env \(Shell.quoted($0))"
+    }
 
     private static let valueSizeBytesMax = 32 << 10
     /// If a variable is withheld for one of these causes, the warning suggests sending it with
@@ -88,6 +92,26 @@ struct ExportedVariables: Sendable {
                     separator: ":"))
     }
 
+    /// Describes the secrets and network devices that a Slurm job does not get.
+    package init(
+        withheldFromJob shell: [String: String], sending: @escaping @Sendable (String) -> String
+    ) {
+        self.shell = shell
+        self.sending = sending
+        staying = shell.filter { !Self.isOfLogin($0.key) }.sorted { $0.key < $1.key }.map {
+            ($0.key, VariableNames.choosesNetwork($0.key, $0.value) ? .network : .secret)
+        }
+    }
+
+    /// The line for a job that has failed; `nil` if no secret was withheld.
+    package var secretsText: String? { text { _, cause in cause == .secret } }
+
+    /// The same as `notices(in:isMentioned:)`, for a job that runs `command`.
+    package func notices(in project: Project, for command: [String]) -> [String] {
+        let texts = staying.isEmpty ? [] : command + CommandText(command).scripts
+        return notices(in: project) { name in texts.contains { strstr($0, name) != nil } }
+    }
+
     /// Warns of variables that are withheld or point to localhost.
     ///
     /// It warns once per value, or on every run if the project's code uses the variable.
@@ -133,7 +157,7 @@ struct ExportedVariables: Sendable {
             of: all.count)
         let hasPaths = all.contains { [.path, .partly].contains($0.cause) }
         let option = all.first { Self.sendable.contains($0.cause) }.map {
-            "; to send one, list it under env in \(ProjectFile.name), or add: --env \(Shell.quoted($0.name))"
+            "; to send one, \(sending($0.name))"
         }
         let inHome = all.filter { $0.cause == .path }.compactMap { variable in
             shell[variable.name].flatMap(homeOption).map { (name: variable.name, option: $0) }

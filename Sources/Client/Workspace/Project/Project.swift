@@ -23,6 +23,9 @@ package struct Project: Sendable {
         try self.init(top: LocalPath(".").resolved ?? "/", folder: nil)
     }
 
+    /// Stands in for a project around a job that has none, so that its code can be searched.
+    package init(around folder: String) { (top, self.folder) = (folder, folder) }
+
     private init(top: String, folder: String?) throws {
         (self.top, self.folder) = (top, folder ?? top)
         let home = ProcessInfo.processInfo.environment["HOME"].flatMap { LocalPath($0).resolved }

@@ -190,6 +190,8 @@ package struct LeftBehind: Sendable {
 
     /// A local variable that Python's `os.environ` or a shell's `set -u` reported as missing.
     private func variable(in line: String, of output: String) -> (thing: String, option: String)? {
+        // A job has no `--env`, and its supervisor names what it lacks.
+        guard plan.command.first != TaskClient.supervisor else { return nil }
         let isOfPython = ["<frozen os>", "/os.py"].contains(where: output.contains)
         let name = variables.keys.sorted().first {
             isOfPython && line == "KeyError: '\($0)'" || line.hasSuffix(": \($0): unbound variable")

@@ -9,6 +9,8 @@ import OperatingSystem
 package struct SoftwareChoice {
     /// The absolute paths of the folders, in the order in which they go on `PATH`.
     private(set) var folders: [String] = []
+    /// The environments that are sent, but neither activated nor put on `PATH`.
+    private(set) var inactive: [PythonEnvironment] = []
     /// The absolute path of the `uv` to send.
     private(set) var uv: String?
     /// The Python interpreter that the command runs, if it belongs to no environment.
@@ -92,6 +94,8 @@ package struct SoftwareChoice {
             chooseForCommand(sendsEnvironment: files.here && own == nil)
             if files.here { chooseForScripts() }
             for environment in conda?.environments ?? [] { add(environment) }
+            inactive = files.jobEnvironments.compactMap(PythonEnvironment.init(at:)).filter(
+                isWanted)
             if let project = files.project {
                 fromHome = HomeSoftware(
                     for: self, tool: tool, workflow: files.jobWords == nil ? nil : project)
@@ -116,7 +120,7 @@ package struct SoftwareChoice {
     /// Whether there is nothing to send or inspect.
     var isEmpty: Bool {
         folders.isEmpty && python == nil && r == nil && binaries.isEmpty && models.isEmpty
-            && fromHome?.settings.isEmpty != false
+            && fromHome?.settings.isEmpty != false && inactive.isEmpty
     }
 
     /// The folders that the command's scripts are in, which Python puts on its path.

@@ -40,6 +40,9 @@ struct SoftwareNeeds {
         home = choice.variables["HOME"].flatMap { LocalPath($0).resolved }
         for folder in choice.folders { try add(named: folder) }
         for environment in environments { try add(environment) }
+        for environment in choice.inactive {
+            add(installation: environment.path, python: environment.interpreter, without: [])
+        }
         variables.merge(choice.conda?.variables ?? [:]) { $1 }
         do {
             if let python = choice.python { try add(python: python) }

@@ -23,6 +23,8 @@ package struct FileOptions {
 
     /// For a Slurm job: the command that stands for its script when programs and paths are chosen.
     package var jobWords: [String]?
+    /// For a Slurm job: the environments that it activates by itself.
+    package var jobEnvironments: [String] = []
 
     /// For a retry: whether the local copies of the checkpoint folders stay here.
     var omitsCheckpoints = false

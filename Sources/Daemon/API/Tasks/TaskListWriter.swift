@@ -37,13 +37,25 @@ struct TaskListWriter: Sendable {
         case .whole(let task, let wait):
             var view = TaskView(listed: task)
             view.waiting = wait.map { WaitView($0) }
-            var json = ByteBuffer(string: mediaType == Self.jsonArray ? separator : "")
-            try json.write(
-                json: view.shown(to: caller, of: task.spec),
-                ending: mediaType == Self.jsonArray ? "" : "\n")
-            bytes.append(contentsOf: json.readableBytesView)
-            separator = ","
+            try add(view, of: task.spec)
         }
+    }
+
+    mutating func add(_ member: ArrayMember, _ status: TaskStatus) throws {
+        guard isBrief else {
+            return try add(TaskView(listed: status).naming(member), of: status.spec)
+        }
+        var task = brief(of: status, wait: nil)
+        task.id = member.name.description
+        task.write(to: &bytes)
+    }
+
+    mutating func add(_ view: TaskView, of spec: TaskSpec) throws {
+        var json = ByteBuffer(string: mediaType == Self.jsonArray ? separator : "")
+        try json.write(
+            json: view.shown(to: caller, of: spec), ending: mediaType == Self.jsonArray ? "" : "\n")
+        bytes.append(contentsOf: json.readableBytesView)
+        separator = ","
     }
 
     mutating func take() -> ByteBuffer {
