@@ -76,7 +76,7 @@ struct TaskNews {
         }
         if isExpiring {
             let summary = context.table.resultSummary(of: record)
-            let end = context.table.keptUntil(record, summary, isExtended: true)
+            let end = context.table.keptUntil(record, summary)
             let warning = text.expiry(in: end.map { $0 - context.wall })
             add(.results, mark: 1, warning, isBad: true)
         }

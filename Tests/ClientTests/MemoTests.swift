@@ -13,7 +13,8 @@ import Testing
     @Test func `every line stays, and is new to only one client`() throws {
         let folder = try ScratchFolder()
         let memo = Memo(at: "\(folder.path)/memo", patience: .seconds(1_800))
-        let (new, group) = (Mutex<[String]>([]), DispatchGroup())
+        let new = Mutex<[String]>([])
+        let group = DispatchGroup()
         for client in 1...4 {
             DispatchQueue.global().async(group: group) {
                 for round in 1...50 {

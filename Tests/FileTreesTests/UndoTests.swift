@@ -142,7 +142,7 @@ import Testing
     }
 
     @Test func `the journal of a long run stays short`() throws {
-        _ = trip.journals.lock("/") {}
+        _ = trip.journals.lock("/") { _ in }
         let file = trip.journals.newFile(of: "task")
         var log = JournalLog(file, JournalHeader())
         var entry = JournalEntry(

@@ -124,7 +124,7 @@ import Testing
     @Test func `upgraded nodes refuse those two releases behind, and all come up whole`() {
         func runs(with mutation: GossipMutation?) -> [RunReport] {
             (1...4).map { seed in
-                var scenario = Scenario(seed: seed, nodeCount: 5, taskCount: 40)
+                var scenario = Scenario(seed: UInt64(seed), nodeCount: 5, taskCount: 40)
                 (scenario.faultKinds, scenario.isSwarm) = ([.upgrade, .crash, .loss], false)
                 (scenario.isRollingUpgrade, scenario.arrayShare) = (true, 0)
                 scenario.mutation = mutation.map { .gossip($0) }

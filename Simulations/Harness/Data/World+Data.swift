@@ -156,7 +156,7 @@ extension World {
         let isLarge = !files.isBudgetTight && results.disk == nil && data.random.happens(0.3)
         let tree = files.library.tree(
             of: .data(data.sent.count), sizeBytes: isLarge ? DataWorkload.largeSizeBytes : nil)
-        guard machine.node?.ask({ $0.refusalOfData }) == nil, hasRoom(for: tree, on: machine) else {
+        guard hasRoom(for: tree, on: machine) else {
             return
         }
         store(tree, on: machine)

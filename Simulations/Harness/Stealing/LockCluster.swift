@@ -86,11 +86,10 @@ struct LockCluster {
         var seeds = SeededGenerator(seed: seed)
         for (number, id) in members.enumerated() {
             do {
-                var lock = try LockNode(
+                let lock = try LockNode(
                     id: id, bootID: BootID(seeds.next()), machine: MachineID(UInt64(number + 1)),
                     configuration: LockConfiguration(profile: .lan), restored: DurableImage(),
                     isBootstrapNode: number == 0, isNewborn: true, seed: seeds.next(), at: instant)
-                lock.allowStealFactor(true)
                 let secret = signatures.keyPair(seed: id.encoded).secret
                 seats.append(Seat(lock: lock, random: seeds.split(), secret: secret))
             } catch {

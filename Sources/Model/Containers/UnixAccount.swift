@@ -78,6 +78,9 @@ package struct UserMismatch: Hashable, Sendable {
 }
 
 extension TaskSpec {
+    /// Whether the task mounts files of its node; valid only before its image is resolved.
+    package var usesHostFiles: Bool { !volumes.isEmpty || rootfs.directoryPath != nil }
+
     /// The UID of `nobody`, which stands for a submitter without an account.
     package static let nobodyID: UInt32 = 65_534
 

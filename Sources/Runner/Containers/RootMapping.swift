@@ -64,9 +64,6 @@ final class RootMapping: Sendable {
 }
 
 extension TaskSpec {
-    /// Whether the task mounts files of its node; valid only before its image is resolved.
-    package var usesHostFiles: Bool { !volumes.isEmpty || rootfs.directoryPath != nil }
-
     /// The account that the container's root user maps to; `nil` unless the task uses the host's
     /// network and mounts no host files.
     package var rootAccount: UnixAccount? {

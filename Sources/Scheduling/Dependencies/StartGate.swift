@@ -1,3 +1,4 @@
+import Content
 import Execution
 package import Gossip
 package import Lock

@@ -7,6 +7,7 @@ import Model
 /// Each forecast plays the queue up to its task's turn, so only each submitter's next tasks get one,
 /// and those that wait for a start time.
 struct ListForecast: Sendable {
+    private let driver: NodeDriver
     private let scanner: TableScanner
     private let next: Set<TaskID>
 
@@ -44,16 +45,18 @@ struct ListForecast: Sendable {
             let turns = line.sorted { ($1.priority, $0.id) < ($0.priority, $1.id) }
             next.formUnion(turns.prefix(Self.nextCountMax).map(\.id))
         }
+        self.driver = driver
         self.scanner = scanner
         self.next = next
     }
 
     /// The task with its spec and its latest start; `nil` if it gets no forecast.
-    func view(of row: TaskListing.Row) async throws -> TaskView? {
+    func view(of row: TaskListing.Row, for caller: Caller) async throws -> TaskView? {
         guard case .whole(let task, let reason?) = row,
             next.contains(task.id) || reason.kind == .startTime
         else { return nil }
-        var (view, wait) = (TaskView(whole: task), WaitView(reason))
+        var view = try await TaskView(whole: task, for: caller, driver)
+        var wait = WaitView(reason)
         if wait.lacksLatestStart {
             wait.latestStart = try await scanner.run(
                 on: { $0.latestStarts(at: NodeDriver.now) },

@@ -26,6 +26,7 @@ struct TaskListController: Sendable {
     func list(_ context: APIContext) async throws -> Response {
         let selection = try TaskSelection(context.request, by: context.caller)
         let writer = TaskListWriter(for: context)
+        let caller = context.caller
         if let array: String = context.query.get("members_of") {
             return try await members(of: array, in: selection.search.states, writer)
         }
@@ -54,7 +55,8 @@ struct TaskListController: Sendable {
             var (writer, current) = (writer, first)
             while true {
                 for row in current.rows {
-                    if case .whole(let task, _) = row, let view = try await forecast?.view(of: row)
+                    if case .whole(let task, _) = row,
+                        let view = try await forecast?.view(of: row, for: caller)
                     {
                         try writer.add(view, of: task.spec)
                     } else {
