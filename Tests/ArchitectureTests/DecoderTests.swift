@@ -48,7 +48,7 @@ import Testing
     private static let onlyWritten: Set<String> = [
         "TaskEvent", "Doctor.Finding", "Login", "APICertificate.Kept", "APITokenRecord",
         "APITokenStore", "DeviceRecord", "UnpackedTrees.Record", "GrowingFiles.Mark",
-        "WorkerRecord", "WorkerRecord.Loss", "StartRecord", "JobRecord",
+        "WorkerRecord", "WorkerRecord.Loss", "StartRecord", "JobRecord", "LocalLogs",
         // This generic type is fuzzed as `LimitMessage`, `DataMessage` and `DestinationMessage`.
         "RegisterMessage",
         // These types decode the client's own description of its options.
@@ -103,6 +103,7 @@ import Testing
         "Daemon/APITokenService": "",
         "Daemon/LocalAPI": "TokenView.self",
         "Daemon/StartRecord": "",
+        "Daemon/UserNames": "",
         "FileTrees/BlobBatch": "FileTrees.TreeBlob",
         "FileTrees/EditMessage": "FileTrees.EditMessage",
         "FileTrees/EditReceiver": "FileTrees.EditMessage",

@@ -368,22 +368,22 @@ struct OptionSample: CustomTestStringConvertible, Sendable {
         OptionSample(
             testDescription: "a grid, with the options as they were typed",
             request: #"""
-                {"command":["echo","{}"],"array":{"indices":"1-2"},"grid":["a=1-2"],\#
+                {"command":["echo","$a"],"array":{"indices":"1-2"},"grid":["a=1-2"],\#
                 "replace_in_words":true,"local_folder":"/p","local_options":["--no-project"]}
                 """#,
             wire: #"""
-                UQEJAgRlY2hvAnt9BQVkgICAIAYCgAQIAQELBYCQ38BKOwEHPgsBAQEBAAAB\#
+                UQEJAgRlY2hvAiRhBQVkgICAIAYCgAQIAQELBYCQ38BKOwEHPgsBAQEBAAAB\#
                 gCDoB3gBAXkDAi9wegcBBWE9MS0yew4BDC0tbm8tcHJvamVjdA==
                 """#,
             shown: #"""
                 {"array":{"chunk":1,"indices":"1-2","max_failures":1000,"max_parallel":4096},\#
-                "command":["echo","{}"],"cpus":0.1,"grace_seconds":10,"grid":["a=1-2"],\#
+                "command":["echo","$a"],"cpus":0.1,"grace_seconds":10,"grid":["a=1-2"],\#
                 "local_folder":"/p","local_options":["--no-project"],\#
                 "memory":67108864,"network":"none","on_partition":"rerun","pids":4096,\#
                 "replace_in_words":true,"restart":"on-node-loss",\#
                 "unnamed_limits":["cpus","memory","pids"]}
                 """#,
-            line: "client run --grid a=1-2 --no-project --array 1-2 echo '{}'"),
+            line: "client run --grid a=1-2 --no-project --array 1-2 echo '$a'"),
         OptionSample(
             testDescription: "array with dependencies",
             request: #"""

@@ -80,7 +80,8 @@ struct RootlessTests {
             let tar = try await Program.run(
                 "/usr/bin/tar", ["-C", tree.folder.path, "-cf", tarball, "."])
             #expect(tar.code == 0, "\(tar.errors)")
-            let imported = try await node.client("image", "import", tarball, "box")
+            let imported = try await node.client(
+                "image", "import", "--publish-private", tarball, "box")
             #expect(imported.code == 0, "\(imported.errors)")
             let read = ["--image", "box", "sh", "-c", "read word </etc/word && echo $word"]
             let strict = try await node.client(["run"] + read)

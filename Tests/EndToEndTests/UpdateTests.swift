@@ -49,7 +49,7 @@ struct UpdateTests {
         client slurm scontrol show job | grep Reason=BeginTime
         # One list has an array's members, and another the jobs that are named.
         job=$(client slurm sbatch --parsable -J members --hold --array 2-60:2 --wrap true); client slurm scancel "$job"
-        array=$(client list -o name --name members); exits 130 client wait "$array"
+        array=$(client list -o name --name members); exits 143 client wait "$array"
         listed() { curl -sf --unix-socket "${MAGPIE_NODE#unix:}" "http://node/v1/tasks?$1" | jq -r '.[].id'; }
         [ "$(listed "members_of=$array&state=canceled")" = "$(seq -f "${array}_%g" 2 2 60)" ]
         [ -z "$(listed "members_of=$array&state=running")" ]; [ "$(listed "id=${array##*-}")" = "$array" ]

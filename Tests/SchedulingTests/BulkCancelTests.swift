@@ -111,7 +111,8 @@ import Testing
         cluster.run(for: .seconds(5))
         cluster.loses = { _, _, packet in packet.hasPrefix("bulk cancel") }
         let request = cluster.ask(0, sweep)
-        cluster.run(for: .seconds(10)) { cluster.state(15, at: 1) == .canceled }
+        // The node waits a second for the confirmation, and another for the flags to spread.
+        cluster.run(for: .milliseconds(1_500))
         let counts = try cluster.node(1) { $0.taskCounts }
         #expect(counts[.canceled] == 5 && cluster.replies[request] == nil)
         #expect(!cluster[1].commands.contains { $0.command == .noteEnd(.canceled) })

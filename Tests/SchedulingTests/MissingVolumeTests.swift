@@ -111,7 +111,7 @@ import Testing
     private func cluster(withOwner absence: Absence) throws -> FileCluster {
         let cluster = try FileCluster(4) { index, configuration in
             (configuration.volumesAllowed, configuration.takesTasks) = (["/data"], index > 0)
-            if index == 4 { configuration.name = "node3" }
+            if index == 4 { (configuration.name, configuration.volumesAllowed) = ("node3", []) }
         }
         for index in 1...2 { cluster[index].missingVolumes = ["/data/scans"] }
         switch absence {
@@ -170,11 +170,9 @@ import Testing
         case .isEvicted:
             let key = NodeKey(seed: Array(repeating: 4, count: 32))
             _ = cluster.reply(0, .evict(key.id, isCascading: false))
-        case .isReinstalled:
-            try cluster.add()
-            cluster[4].missingVolumes = ["/data/scans"]
+        case .isReinstalled: try cluster.add()
         }
-        cluster.pass(60) { cluster.state(1) == .failed }
+        cluster.pass(20) { cluster.state(1) == .failed }
         #expect(cluster.state(1) == .failed && cluster.starts.isEmpty)
     }
 

@@ -94,11 +94,7 @@ import TreeFixtures
         task.outputs = OutputsView(files: TreeView(tree))
         var code: Int32?
         try await FakeNode.run { request, number in
-            let digest = BlobDigest(String(request.path.dropFirst("/v1/blobs/".count).prefix(71)))
-            guard !isLost, let bytes = digest.flatMap({ blobs[$0] }) else {
-                return try FakeNode.refusal(404, "not_found")
-            }
-            return number == 1 ? .end : .bytes(bytes)
+            number == 1 ? .end : try FakeNode.read(request) { isLost ? nil : blobs[$0] }
         } _: { _, connection in
             code = await LocalUser.$current.withValue(LocalUser(variables: [:])) {
                 await FileReturn(

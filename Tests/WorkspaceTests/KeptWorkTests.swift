@@ -28,11 +28,7 @@ import TreeFixtures
 
     private func serve(_ body: (BlobAPI) async throws -> Void) async throws {
         try await FakeNode.run { [blobs] request, _ in
-            let digest = BlobDigest(String(request.path.dropFirst("/v1/blobs/".count).prefix(71)))
-            guard let bytes = digest.flatMap({ blobs[$0] }) else {
-                return try FakeNode.refusal(404, "not_found")
-            }
-            return .bytes(bytes)
+            try FakeNode.read(request) { blobs[$0] }
         } _: { _, connection in
             try await body(BlobAPI(connection))
         }

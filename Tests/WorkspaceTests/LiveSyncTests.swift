@@ -34,9 +34,7 @@ import TreeFixtures
                 final: false)
         }
         try await FakeNode.run { request, _ in
-            let digest = BlobDigest(String(request.path.dropFirst("/v1/blobs/".count).prefix(71)))
-            let bytes = digest.flatMap { digest in trees.compactMap { $0.1[digest] }.first }
-            return try bytes.map { .bytes($0) } ?? FakeNode.refusal(404, "not_found")
+            try FakeNode.read(request) { digest in trees.compactMap { $0.1[digest] }.first }
         } _: { _, connection in
             let files = LocalUser.$current.withValue(LocalUser(variables: [:])) {
                 LiveSyncFiles(of: Self.task, into: .init(path: home.path), patterns: [])

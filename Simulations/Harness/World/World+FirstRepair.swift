@@ -17,11 +17,12 @@ extension World {
 
     /// Checks a node that calls its table complete before it may give up waiting.
     func checkOwedTasks(of machine: Machine) {
-        guard !machine.owedTasks.isEmpty, let node = machine.node, node.hasTablePeers,
+        guard !machine.owedTasks.isEmpty, let node = machine.node,
             !node.ask({ $0.isTableIncomplete(at: machine.clock.local(at: now)) })
         else { return }
         defer { machine.owedTasks = [] }
-        guard now - machine.startedAt < (RunningNode.tableWaitMin * 0.9).nanoseconds else { return }
+        let isEarly = now - machine.startedAt < (RunningNode.tableWaitMin * 0.9).nanoseconds
+        guard isEarly, node.hasTablePeers else { return }
         count(.tableAwaited)
         for task in machine.owedTasks where node.record(of: task) == nil {
             checker.fail("\(machine.name) would answer without task \(task)", at: now)

@@ -166,7 +166,7 @@ struct ClusterUpCommand: AsyncParsableCommand {
         }
         Output.lines(table.lines)
         let leapers = zip(hosts, plan.steps).filter { $1 == .leap }.map(\.0)
-        if !leapers.isEmpty { Output.error(Self.notice(ofLeap: leapers)) }
+        if !leapers.isEmpty { Self.announce(leapOf: leapers) }
         let busy = zip(hosts, plan.steps).filter { $1 == .restart && $0.report?.node?.running != 0 }
         guard !busy.isEmpty else { return }
         Output.error(
@@ -174,15 +174,16 @@ struct ClusterUpCommand: AsyncParsableCommand {
                 + "input, and MPICH or srun steps between nodes")
     }
 
-    private static func notice(ofLeap hosts: HostGroup) -> String {
-        let count = hosts.reduce(0) { $0 + ($1.report?.node?.running ?? 0) }
-        let cause =
+    private static func announce(leapOf hosts: HostGroup) {
+        Output.error(
             "nodes that are more than one release behind cannot upgrade one by one, so those on "
-            + "\(hosts.names) stop first; their data, queue and schedules are kept"
-        guard count > 0 else { return cause }
-        return "\(cause)\nrunning tasks (\(count)) are treated as in an outage: they go on once "
-            + "their node is back, but one that cannot pause may start over, or is lost with "
-            + "--restart never; to let them finish, run 'nodes drain' with their release's client"
+                + "\(hosts.names) stop first; their data, queue and schedules are kept")
+        let count = hosts.reduce(0) { $0 + ($1.report?.node?.running ?? 0) }
+        guard count > 0 else { return }
+        Output.error(
+            "running tasks (\(count)) are treated as in an outage: they go on once their node is "
+                + "back, but one that cannot pause may start over, or is lost with --restart never; "
+                + "to let them finish, run 'nodes drain' with their release's client")
     }
 
     private static func confirmStop() throws {

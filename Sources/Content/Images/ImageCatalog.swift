@@ -127,12 +127,12 @@ package struct ImageCatalog: RegisterMap, Hashable, Sendable {
     mutating func join(_ row: Row) -> Bool {
         if let known = entries[row.name] {
             guard row.entry.isNewer(than: known) else { return false }
-            toggleInFingerprint(Row(name: row.name, entry: known))
+            toggleHash(of: Row(name: row.name, entry: known))
         } else if isFull {
             return false
         }
         entries[row.name] = row.entry
-        toggleInFingerprint(row)
+        toggleHash(of: row)
         return true
     }
 
@@ -142,7 +142,7 @@ package struct ImageCatalog: RegisterMap, Hashable, Sendable {
         entries[name].map { Row(name: name, entry: $0).writes } ?? []
     }
 
-    private mutating func toggleInFingerprint(_ row: Row) {
+    private mutating func toggleHash(of row: Row) {
         fingerprint ^= RegisterGossip.hash(row.encoded + (row.entry.owner ?? "").utf8)
     }
 }

@@ -15,12 +15,6 @@ typedef struct {
 /// Returns `Sources/ControlAPI/openapi.json`.
 magpie_embedded_file magpie_api_description(void);
 
-/// Returns `Sources/Compatibility/SlurmJob/job.sh`.
-magpie_embedded_file magpie_slurm_job(void);
-
-/// Returns `Sources/Compatibility/SlurmJob/nodes.sh`.
-magpie_embedded_file magpie_slurm_nodes(void);
-
 /// Returns the number of files in `Sources/Dashboard`.
 size_t magpie_dashboard_file_count(void);
 

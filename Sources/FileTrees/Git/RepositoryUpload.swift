@@ -167,7 +167,8 @@ package struct RepositoryUpload {
             guard let text = GitFolder.text(at: local) else { continue }
             var rest = Self.withoutWorkingTree(
                 project == nil ? text : GitSecrets.removed(from: text))
-            if name == GitSecrets.configNames[0] {
+            // A `.git` that the user has named may come back, so it gains nothing.
+            if project != nil, name == GitSecrets.configNames[0] {
                 rest += GitSettings.inclusion
                 try rewrite(
                     local, at: destination.appending(GitSettings.name[...]),

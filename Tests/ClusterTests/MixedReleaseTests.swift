@@ -13,7 +13,7 @@ import Testing
 @testable import Table
 
 /// Clusters whose nodes run different releases.
-@Suite struct ReleaseTests {
+@Suite struct MixedReleaseTests {
     private static let own = SoftwareVersion.text
     private static let previous = Release(version: own).map { "\($0.previous)" } ?? ""
     private static let tooOld = Release(version: own).map { "\($0.previous.previous)" } ?? ""
