@@ -205,7 +205,7 @@ private func refusal(_ body: () throws -> Any) -> String {
         let own = RootlessOwners(hosts: [door, try host("b", of: "ops")])
         #expect(own.exposure(admitting: "bob") == nil)
         let partial = RootlessOwners(hosts: [door]).exposure(admitting: "bob")
-        #expect(partial?.text.hasPrefix("whoever runs the node b") == true)
+        #expect(partial?.text.hasPrefix("the owner of the node b") == true)
         let former = try host("a", of: "ops", users: []) { $0.members[1].state = .evicted }
         #expect(
             RootlessOwners(hosts: [former, try host("b", of: "ann")]).exposure(admitting: "bob")

@@ -158,7 +158,7 @@ import Testing
     enum Departure: CaseIterable { case leaves, isEvicted, isReinstalled }
 
     @Test(arguments: Departure.allCases)
-    func `a task fails once the node that it waits for is gone for good`(departure: Departure)
+    func `a task fails once the node that it waits for will not return`(departure: Departure)
         throws
     {
         let cluster = try cluster(withOwner: departure == .leaves ? .drained : .down)

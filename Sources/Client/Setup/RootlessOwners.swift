@@ -80,7 +80,7 @@ struct RootlessOwners {
         guard !people.isEmpty, !owned.isEmpty || !unseen.isEmpty else { return nil }
         let owners =
             owned.map { "\($0.login) (rootless node on \($0.name))" }
-            + unseen.map { "whoever runs the node \($0) (if it is rootless)" }
+            + unseen.map { "the owner of the node \($0) (if it is rootless)" }
         var remedies: [String] = []
         let (joiners, present) = (
             owned.filter { $0.report.cluster == nil }.map(\.name),

@@ -90,24 +90,12 @@ package enum ReleasedError: Sendable {
     case programMissing
     /// The task has no standard input, or it is closed.
     case noInput
-    /// The API has no such route.
-    case unknownPath
-    /// The API does not know a field of a task's description.
-    case unknownField(String)
-    /// The node's API does not know this top-level field of a request.
-    case unknownRequestField(String)
-    /// The node's API does not know the `spec.local_*` fields for the submitter's folder and shell.
-    case unknownLocalField
 
     /// Whether `message` reports this error.
     package func isSaid(by message: String) -> Bool {
         switch self {
         case .programMissing: message.contains("not found")
         case .noInput: message.contains("input")
-        case .unknownPath: message.contains("/openapi.json")
-        case .unknownField(let name): message.contains("field spec.\(name);")
-        case .unknownRequestField(let name): message.contains("field \(name);")
-        case .unknownLocalField: message.contains("field spec.local_")
         }
     }
 }

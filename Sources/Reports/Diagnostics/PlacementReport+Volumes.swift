@@ -18,7 +18,7 @@ extension PlacementReport {
         let others = awaited.dropFirst().map(\.name)
         let remedy =
             obstacle?.remedy(on: first.name)
-            ?? "start \(first.name), or run 'client nodes evict \(first.name)' if it is gone for good"
+            ?? "start \(first.name), or run 'client nodes evict \(first.name)' if it will not return"
         return WaitReason(
             obstacle?.isDrain == true ? .drained : .noEligibleNode,
             "no available node has \(subject), so it waits for \(first.name), which "

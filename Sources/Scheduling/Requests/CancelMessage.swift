@@ -10,7 +10,6 @@ package struct CancelSelection: Equatable, Sendable {
     /// The highest task ID known when the cancel began; later submissions are left alone.
     var lastTask: TaskID
     /// The submitter whose tasks are canceled; `nil` for all.
-    ///
     var submitter: String?
 
     /// How many names, and how many labels, a filter may have.

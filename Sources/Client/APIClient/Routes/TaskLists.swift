@@ -33,7 +33,7 @@ extension Connection {
     ) async throws -> Int {
         let response = try await list(
             in: states, choice, submitter: submitter, window: window,
-            flag: isUnfetched ? "unfetched" : nil, accept: APIPaths.frames)
+            isUnfetched: isUnfetched, accept: APIPaths.frames)
         _ = try await readFrames(in: response.body) { (tasks: [TaskView]) -> Never? in
             try tasks.forEach(take)
             return nil
@@ -41,17 +41,15 @@ extension Connection {
         return response.headers.first(name: TaskWindow.omittedHeader).flatMap { Int($0) } ?? 0
     }
 
-    /// Lists the matching tasks briefly, in order of submission; with `explains`, the node says why
-    /// they wait.
+    /// Lists the matching tasks briefly, in order of submission.
     ///
     /// With `isWhole` the node sends whole tasks.
     package func briefs(
         in states: [RunState] = [], _ choice: TaskFilter = TaskFilter(), submitter: String? = nil,
-        window: TaskWindow = TaskWindow(), explains: Bool = false, isWhole: Bool = false
+        window: TaskWindow = TaskWindow(), isWhole: Bool = false
     ) async throws -> [TaskBrief] {
         let response = try await list(
             in: states, choice, submitter: submitter, window: window,
-            flag: explains ? "reasons" : nil,
             accept: isWhole ? APIPaths.frames : APIPaths.briefs)
         var (found, lines) = ([TaskBrief](), TaskBriefLines())
         guard !isWhole else {
@@ -71,16 +69,15 @@ extension Connection {
         return found
     }
 
-    /// Asks for a list; `flag` names a parameter that is true.
     private func list(
         in states: [RunState], _ choice: TaskFilter, submitter: String?, window: TaskWindow,
-        flag: String?, accept: String
+        isUnfetched: Bool = false, accept: String
     ) async throws -> HTTPClientResponse {
         var parameters =
             states.map { ("state", $0.name) } + choice.names.map { ("name", $0) }
             + choice.labels.map { ("label", $0) } + window.parameters
         if let submitter { parameters.append(("submitter", submitter)) }
-        if let flag { parameters.append((flag, "true")) }
+        if isUnfetched { parameters.append(("unfetched", "true")) }
         return try await send(
             .GET, Connection.path(APIPaths.tasks, parameters), nil, accept: accept,
             timeout: Connection.answerWait)

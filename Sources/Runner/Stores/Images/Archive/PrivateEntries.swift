@@ -2,7 +2,7 @@ import FileTrees
 
 /// Finds what an image keeps from the other users of a system, although its packages do not.
 ///
-/// A task is root in its container, so whoever runs an image reads all of it. What a later layer
+/// A task is root in its container, so any user of an image can read all of it. What a later layer
 /// removes or opens does not count. Decision 143 has the reasons.
 struct PrivateEntries {
     private typealias Path = ArraySlice<UInt8>
