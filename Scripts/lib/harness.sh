@@ -72,12 +72,12 @@ prints() {
 
 # await CONDITION COMMAND...: waits until COMMAND succeeds, with backoff. The timeout only bounds a failing test.
 await() {
-    local condition=$1 end=$((SECONDS + 300)) output hundredths=102
+    local condition=$1 end=$((SECONDS + 300)) output hundredths=2
     shift
     until output=$("$@" 2>&1); do
         [ "$SECONDS" -lt "$end" ] || fail "timed out waiting until $condition: $output"
-        sleep "0.${hundredths#1}"
-        ((hundredths >= 150)) || ((hundredths += 3))
+        sleep "${hundredths}e-2"
+        ((hundredths >= 150)) || ((hundredths = hundredths * 3 / 2 + 3))
     done
 }
 

@@ -9,7 +9,7 @@ package struct NeverHappened: Error, CustomStringConvertible {
 package let patience: Duration = .seconds(300)
 
 /// The longest pause between two polls of a condition.
-private let pauseMax: Duration = .milliseconds(500)
+private let pauseMax: Duration = .seconds(2)
 
 /// Waits until a condition holds.
 ///
@@ -22,7 +22,7 @@ package func eventually(
     while try await !condition() {
         let waited = ContinuousClock.now - start
         guard waited < limit else { throw NeverHappened(description: "never: \(what)") }
-        try await Task.sleep(for: min(.milliseconds(2) + waited / 4, pauseMax))
+        try await Task.sleep(for: min(.milliseconds(2) + waited / 2, pauseMax))
     }
 }
 
@@ -31,11 +31,11 @@ package func eventually(
 package let shellAwait = #"""
     await() {
         { await_flags=$-; set +x; } 2>/dev/null
-        await_end=$(($(date +%s) + \#(patience.components.seconds))) await_pause=102
+        await_end=$(($(date +%s) + \#(patience.components.seconds))) await_pause=2
         until "$@"; do
             [ "$(date +%s)" -lt $await_end ] || { echo "never: $*" >&2; exit 1; }
-            sleep "0.${await_pause#1}"
-            [ $await_pause -ge 150 ] || await_pause=$((await_pause + 3))
+            sleep "${await_pause}e-2"
+            [ $await_pause -ge 150 ] || await_pause=$((await_pause * 3 / 2 + 3))
         done
         case $await_flags in *x*) set -x ;; esac
     }
