@@ -233,14 +233,77 @@ case_releases() {
     check "an old host that is out of reach blocks the upgrade only while its node is alive" upgrades_without_one
 }
 
+# ---- older ---------------------------------------------------------------------------------------
+
+# pack_older ARGUMENT...: packs the programs of the release before the last, with its own script.
+pack_older() {
+    mkdir -p "$lab/release"
+    git -C "$root" archive "${release_commits[$older]}" | tar -x -C "$lab/release"
+    "$lab/release/Scripts/package" --from "$old" "$@"
+}
+
+old_client() { laptop older/magpie/client "$@" </dev/null; }
+
+sets_up_older() {
+    pack_older --fast --only folder --glibc "$(getconf GNU_LIBC_VERSION | cut -d ' ' -f 2)" --into "$lab/laptop/home/me/older"
+    old_client cluster up "${roots[@]}" --set allow-volume=/srv
+    old_client run -d --name ended --download result sh -c 'echo 42 | tee result'
+    old_client wait ended
+    old_client run -d --name held --hold echo released
+    old_client schedule add yearly --cron '0 0 29 2 *' true
+    laptop sh -ec 'mkdir set; echo 7 >set/number'
+    old_client data put set set
+    start_tasks old_client
+    old_client nodes -o json | jq -c 'map(.id) | sort' >"$lab/ids"
+    printf '%s\n' "${tasks[@]}" >"$lab/tasks"
+}
+
+refuses_one_upgraded_node() {
+    local before
+    before=$(daemons "${three[@]}")
+    says 1 'cannot upgrade .*gpu1.*gpu2; name all hosts' cluster up --yes root@gpu3
+    prints "$before" daemons "${three[@]}"
+    cp -a "$lab/laptop/home/me/build1" "$lab/gpu3/root/new"
+    kill "$(daemons gpu3)"
+    await "it has stopped" prints '' daemons gpu3
+    laptop ssh -n root@gpu3 'setsid -f new/daemon host serve >log 2>&1'
+    await "gpu3 names the others" says 1 "refuses .*gpu[12] \($older\).* gpu[12] \($older\)" on gpu3 /root/new/client health
+    says 1 "stop all nodes and upgrade them together, as 'client cluster up' does" on gpu3 /root/new/client health
+    await "the others go on without it" says 0 '^gpu3 .*dead' old_client -N ssh://root@gpu1 nodes
+    prints fine old_client -N ssh://root@gpu1 run echo fine
+}
+
+upgrades_older_whole() {
+    mapfile -t tasks <"$lab/tasks"
+    says 0 . answering y up --build build1
+    said_times 2 "stop; start; upgrade from $older"
+    said_times 3 ' up .* root '
+    prints "$(<"$lab/ids")" node_ids
+    await "the cluster is healthy" client health
+    tasks_ran_once
+    prints 42 client logs ended
+    prints 42 client cp ended:result -
+    client update held --release
+    client wait held
+    prints released client logs held
+    says 0 '^yearly ' client schedule list
+    prints 7 client run --data set cat set/number
+    on gpu3 rm -rf /root/new /root/.cache
+    deletes_all
+}
+
+case_older() {
+    check "$older sets up a cluster, and runs tasks" sets_up_older
+    check "one node alone is not upgraded, and one that was upgraded by hand refuses the others" refuses_one_upgraded_node
+    check "up stops all nodes, and brings them up with their tasks and data" upgrades_older_whole
+}
+
 # ---- adoption ------------------------------------------------------------------------------------
 
-# Follows the manual of 0.3.0, with the package that its own script makes.
+# Installs the Debian package and starts the daemons by hand.
 set_up_release() {
     local host start=start
-    mkdir "$lab/release"
-    git -C "$root" archive "${release_commits["0.3.0"]}" | tar -x -C "$lab/release"
-    "$lab/release/Scripts/package" --from "$old" "$lab/system/home/lab/old.deb"
+    pack_older "$lab/system/home/lab/old.deb"
     for host in "${three[@]}"; do
         on "$host" dpkg --install /home/lab/old.deb
         [ "$host" = gpu1 ] || on gpu1 daemon token | on "$host" sh -c 'umask 077; cat >/root/token'
@@ -262,17 +325,17 @@ adopts_release() {
     start_tasks on gpu1 client
     before=$(on gpu1 client nodes -o json | jq -c 'map(.id) | sort')
     says 0 . cluster up --yes "${roots[@]}"
-    said_times 3 'stop; adopt; upgrade from 0.3.0'
+    said_times 3 "stop; adopt; upgrade from $older"
     said_times 3 ' up .* root +1.25 '
     prints "$before" node_ids
-    # Tasks of 0.3.0 cannot pause, so they start over if the stop outlasts a lease.
-    end_tasks
+    tasks_ran_once
     for host in "${three[@]}"; do on "$host" dpkg --purge magpie; done
+    on gpu1 rm -r /root/.cache
     changes_nothing
     deletes_all
 }
 
-case_adoption() { check "a cluster of 0.3.0 is adopted under tasks, with its options" adopts_release; }
+case_adoption() { check "a cluster of $older is adopted under tasks, with its options" adopts_release; }
 
 # ---- reboots -------------------------------------------------------------------------------------
 
