@@ -29,6 +29,19 @@ enum GitSettings {
         return Array((settings.joined() + comparison).utf8)
     }
 
+    /// Refuses a Git folder that goes without these settings, if Git would then take large files
+    /// for their pointers.
+    static func requireOwnFilter(in folder: [UInt8], config: [UInt8]) throws(FileTreeError) {
+        guard Descriptor.workingDirectory.status(of: FileName(folder + "/lfs/objects".utf8)) != nil,
+            !config.contains(Array(#"[filter "lfs"]"#.utf8))
+        else { return }
+        throw FileTreeError(
+            .invalidPath,
+            "a .git that is downloaded again gets none of your global settings, and "
+                + "\(FileTreeError.quoted(folder)) needs those of Git LFS; run: git lfs install --local"
+        )
+    }
+
     /// Writes a key, which a line break and its value may follow, as a section of a config.
     private static func setting(_ record: String) -> String {
         let fields = record.split(separator: "\n", maxSplits: 1, omittingEmptySubsequences: false)

@@ -15,6 +15,8 @@ package struct RepositoryUpload {
     private let home: TreePath
     /// Non-`nil` if `.git` is sent implicitly with a project; its credentials are then left out.
     private let project: IgnoreContext?
+    /// Whether the task's `.git` will replace the user's, and so must not gain settings.
+    private let comesBack: Bool
     private let git: GitProgram?
     private var places: [Place] = []
     private var sources: [PackSource] = []
@@ -29,9 +31,9 @@ package struct RepositoryUpload {
     ///
     /// - Throws: `FileTreeError` if a `.git` in `sources` leads to no repository, or the sources
     ///   cannot be walked.
-    package static func completing(_ sources: [PackSource], environment: [String: String])
-        throws -> [PackSource]
-    {
+    package static func completing(
+        _ sources: [PackSource], environment: [String: String], comesBack: Bool = false
+    ) throws -> [PackSource] {
         func isGit(_ source: PackSource) -> Bool {
             source.destination.name == .git && source.path.split(separator: "/").last == ".git"
         }
@@ -50,7 +52,8 @@ package struct RepositoryUpload {
                         + "that was moved, run 'git worktree repair' in it")
             }
             var upload = RepositoryUpload(
-                home: source.destination, project: source.ignoreContext, environment: environment)
+                home: source.destination, project: source.ignoreContext, comesBack: comesBack,
+                environment: environment)
             try upload.send(folder.path, to: source.destination)
             try upload.add(folder)
             for entry in nested where source.destination.parent.contains(entry.destination) {
@@ -77,8 +80,10 @@ package struct RepositoryUpload {
         return source
     }
 
-    private init(home: TreePath, project: IgnoreContext?, environment: [String: String]) {
-        (self.home, self.project) = (home, project)
+    private init(
+        home: TreePath, project: IgnoreContext?, comesBack: Bool, environment: [String: String]
+    ) {
+        (self.home, self.project, self.comesBack) = (home, project, comesBack && project == nil)
         git = GitProgram(environment: environment)?.withoutRepositoryVariables
     }
 
@@ -167,8 +172,9 @@ package struct RepositoryUpload {
             guard let text = GitFolder.text(at: local) else { continue }
             var rest = Self.withoutWorkingTree(
                 project == nil ? text : GitSecrets.removed(from: text))
-            // A `.git` that the user has named may come back, so it gains nothing.
-            if project != nil, name == GitSecrets.configNames[0] {
+            if name == GitSecrets.configNames[0], comesBack {
+                try GitSettings.requireOwnFilter(in: folder, config: text)
+            } else if name == GitSecrets.configNames[0] {
                 rest += GitSettings.inclusion
                 try rewrite(
                     local, at: destination.appending(GitSettings.name[...]),

@@ -109,7 +109,8 @@ package struct FileSelection {
         return !folders.contains(path) && !globs.matches(path, isFolder: false)
     }
 
-    private static func namesGit(_ pattern: String) -> Bool {
+    /// Whether a pattern of `--download` asks for a `.git`, or for a part of one.
+    static func namesGit(_ pattern: String) -> Bool {
         (try? TreePath(pattern)).map(isInGit) ?? false
     }
 

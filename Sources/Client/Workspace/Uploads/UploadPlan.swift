@@ -84,7 +84,8 @@ package struct UploadPlan: Sendable {
         // Don't upload `.magpie-home`, which `client cp` may have left in the project.
         if project != nil { sources[0].omittedPaths.append(.taskHome) }
         sources = try RepositoryUpload.completing(
-            sources + repositories(), environment: ProcessInfo.processInfo.environment)
+            sources + repositories(), environment: ProcessInfo.processInfo.environment,
+            comesBack: (spec.files?.download ?? []).contains(where: FileSelection.namesGit))
         notices = try checkpoints.settle(&sources) + checkpoints.notices(sources)
         try addTrackerSettings()
         guard project?.top == project?.folder else { return }
