@@ -28,11 +28,28 @@ import Testing
             ("--grid lr=1,2", ["fit", "--lr={LR}"]), ("--grid lr=1,2 -e RATE={LR}", ["fit"]),
             ("--grid lr=1,2", ["sh", "-c", "echo LR {lr} >{LR}.txt"]),
             ("--grid batch_size=1,2", ["fit", "{batch-size}"]),
+            ("--array 1-3", ["sh", "-c", "fit --seed {} >$MAGPIE_ARRAY_INDEX.log"]),
+            ("--array 1-3", ["sh", "-c", "fit --seed \"{}\""]),
+            ("--each-line list", ["sh", "-c", "echo \"doing {}\""]),
+            ("--grid lr=1,2 --grid seed=1,2", ["fit", "--lr={lr}", "--seed={sed}"]),
+            ("--grid lr=1,2", ["fit", "--lr", "{rate}"]), ("--grid lr=1,2", ["fit", "{lrr}"]),
             ("--grid lr=1,2", ["fit", "{rate}"]), ("--grid lr=1,2", ["fit", "{}"]),
         ] as [(String, [String])])
     func `members that would all get the braces are refused`(options: String, command: [String]) {
         let failure = #expect(throws: ClientFailure.self) { try spec(options, command) }
         #expect(failure?.message.contains("is not replaced") == true)
+    }
+
+    @Test(arguments: [
+        ("cat {}", #"write "$MAGPIE_ENTRY" in its place"#),
+        ("cat '{}'", #"write "${MAGPIE_ENTRY}" for that word"#),
+        (#"cp a "out/{}.x""#, #"write "out/${MAGPIE_ENTRY}.x" for that word"#),
+    ])
+    func `the cure fits the quotes of the word`(script: String, cure: String) {
+        let failure = #expect(throws: ClientFailure.self) {
+            try spec("--each-line list", ["sh", "-c", script])
+        }
+        #expect(failure?.message.contains(cure) == true)
     }
 
     @Test(arguments: [

@@ -1,4 +1,5 @@
 import ArgumentParser
+import Submission
 
 /// Suggests a replacement for an unknown command.
 enum UnknownCommand {

@@ -1,6 +1,7 @@
 import ArgumentParser
 import Console
 import Foundation
+import Submission
 
 /// An unknown option, with advice on what the user probably meant.
 ///

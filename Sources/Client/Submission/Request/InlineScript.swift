@@ -8,9 +8,12 @@ struct InlineScript {
     struct Word {
         /// The word without its quotes; backslashes stay.
         var text = ""
-        var isQuoted = false
+        /// The last quotation mark in it.
+        var quote: Character?
         /// Whether the shell itself opens it, as after `>`.
         var isRedirected = false
+
+        var isQuoted: Bool { quote != nil }
     }
 
     private(set) var commands: [[Word]] = [[]]
@@ -36,7 +39,7 @@ struct InlineScript {
             } else if quote != nil {
                 word.text.append(next)
             } else if "'\"".contains(next) {
-                (quote, word.isQuoted) = (next, true)
+                (quote, word.quote) = (next, next)
             } else if next == "#", word.text.isEmpty, !word.isQuoted {
                 rest = rest.drop { !$0.isNewline }
             } else {

@@ -63,8 +63,12 @@ struct PlaceholderUse {
             Self.misplacedWord(in: $0, areEqual: areEqual, hasEntries: hasEntries)
         }
         if let word = misplaced.first {
+            let filled = word.text.replacing(Self.braces, with: "${\(variable)}")
             return "{} is not replaced in a script, so all members would have "
-                + "\(Shell.quoted(word)); write \"$\(variable)\" in its place, or \\{\\} for the braces"
+                + "\(Shell.quoted(word.text)); write "
+                + (word.isQuoted
+                    ? "\"\(filled)\" for that word and its quotes, or \\{\\} outside quotes"
+                    : "\"$\(variable)\" in its place, or \\{\\}") + " for the braces"
         }
         guard areEqual, !isOwn else { return nil }
         let texts = command.indices.filter { !InlineScript.isAt($0, in: command) }
@@ -78,8 +82,8 @@ struct PlaceholderUse {
     func hint(for spec: SpecView, hasEntries: Bool, isJob: Bool) -> String? {
         guard !isOwn else { return nil }
         if let names = try? spec.checkedGrid().names.nonEmpty {
-            return unknownName(besides: names).map {
-                "{\($0)} stays as it is, since --grid names only \(names.joined(separator: ", "))"
+            return unknownNames(besides: names).first.map {
+                "{\($0.name)} stays as it is, since --grid names only \(names.joined(separator: ", "))"
             }
         }
         if !hasEntries, isArgument, spec.indexArgument != true {
@@ -93,7 +97,7 @@ struct PlaceholderUse {
         else { return nil }
         let variable = hasEntries ? Self.entryVariable : Self.indexVariable
         return "{} stays as it is in \(Shell.quoted(word)), since it is replaced in no script or "
-            + "text; use sh -c with \"$\(variable)\" to build other words"
+            + "text; a shell script gets the value from \"$\(variable)\""
     }
 
     /// The first argument with `{}` amid other text; `skipsScripts` ignores `-c` and `-e` values.
@@ -137,22 +141,21 @@ struct PlaceholderUse {
     /// tells the members apart.
     private static func misplacedWord(
         in words: [InlineScript.Word], areEqual: Bool, hasEntries: Bool
-    ) -> String? {
+    ) -> InlineScript.Word? {
         let texts = words.map(\.text)
         let isJSON = texts.contains { $0.lowercased().contains("json") }
         return words.first { word in
             guard word.text.contains(braces) else { return false }
             let bare = word.text.replacing(/\$\{\w+\}/, with: "").replacing(braces, with: "")
-            let isPlain = !bare.contains { $0.isWhitespace || "{}()[]'\"".contains($0) }
-            if word.isRedirected { return isPlain }
-            guard areEqual, !hasUser(texts) else { return false }
-            if namesFile(word.text) { return true }
-            // A value of `{}` may be empty JSON, above all in quotes.
+            let isCode = bare.contains(where: "{}()[]'\"".contains)
+            if word.isRedirected { return !isCode && !bare.contains(where: \.isWhitespace) }
+            guard !hasUser(texts) else { return false }
+            // A value of `{}` may be empty JSON, above all in single quotes.
             if word.text == braces || word.text.hasSuffix("=\(braces)") {
-                return !isJSON && (hasEntries || !word.isQuoted)
+                return !isJSON && (!word.isQuoted || areEqual && (hasEntries || word.quote == "\""))
             }
-            return isPlain && !word.isQuoted
-        }?.text
+            return areEqual && (namesFile(word.text) || !isCode && !isJSON && word.quote != "'")
+        }
     }
 
     /// Whether a text has `{}` in a file's name, as `open("out/{}.txt")` does, and does not fill it in.
@@ -177,19 +180,32 @@ struct PlaceholderUse {
                 return "{\(used)} is not replaced, since --grid names it \(meant); write {\(meant)}"
             }
         }
-        guard !isOwn, let unknown = unknownName(besides: names),
-            let unused = names.first(where: { name in
-                !whole.mentions(name) && !values.contains { $0.contains("{\(name)}") }
-            })
-        else { return nil }
-        return "{\(unknown)} is not replaced, and nothing uses \(unused) of --grid; "
-            + "write {\(unused)} where its value belongs"
+        guard !isOwn else { return nil }
+        let unplaced = names.filter { name in
+            !(command + values).contains { $0.contains("{\(name)}") || $0.contains("$\(name)") }
+        }
+        for (unknown, option) in unknownNames(besides: names) {
+            // A program may read a value from its variable, so a mention counts unless this is a slip.
+            guard
+                let meant = NearMiss.of(unknown, among: unplaced)
+                    ?? unplaced.first(where: { folded($0) == folded(option) || !whole.mentions($0) }
+                    )
+            else { continue }
+            return "{\(unknown)} is not replaced, since --grid has no such name; "
+                + "write {\(meant)} where its value belongs"
+        }
+        return nil
     }
 
-    /// The first name in braces that a plain argument has, and a grid lacks.
-    private func unknownName(besides names: [String]) -> String? {
+    /// The names in braces that plain arguments have and a grid lacks, each with the option before it.
+    private func unknownNames(besides names: [String]) -> [(name: String, option: String)] {
         command.indices.filter { !command[$0].contains(where: \.isWhitespace) && !isCode(at: $0) }
-            .flatMap { Self.names(in: command[$0]) }.first { !names.contains($0) }
+            .flatMap { place in
+                let word = command[...place].suffix(2).last { $0.hasPrefix("-") } ?? ""
+                let option = String(word.drop { $0 == "-" }.prefix { $0 != "=" })
+                return Self.names(in: command[place]).map { (name: $0, option: option) }
+            }
+            .filter { !names.contains($0.name) }
     }
 
     /// The names in braces in a text, except for a shell's `${NAME}`.

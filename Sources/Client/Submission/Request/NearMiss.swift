@@ -1,10 +1,10 @@
 /// Finds the word that a mistyped one was meant to be.
-enum NearMiss {
+package enum NearMiss {
     /// The length of the longest word that is checked for typos.
     private static let lengthMax = 64
 
     /// The candidate within two edits of `word`, or else the shortest that starts with `word`.
-    static func of(_ word: String, among candidates: [String]) -> String? {
+    package static func of(_ word: String, among candidates: [String]) -> String? {
         let typed = Array(word.lowercased().utf8)
         guard (2...lengthMax).contains(typed.count) else { return nil }
         let slipsMax = typed.count < 3 ? 0 : typed.count < 7 ? 1 : 2
