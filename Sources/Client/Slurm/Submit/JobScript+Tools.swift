@@ -17,7 +17,8 @@ extension JobScript {
         else { return }
         throw ClientFailure(
             "jobs do not have the nodes' network, so this dask worker would never reach its "
-                + "scheduler; run: client cluster up --set allow-host-network")
+                + "scheduler; start the daemons with --allow-host-network, or "
+                + "run: client cluster up --set allow-host-network")
     }
 
     /// The conda environments that a job of Snakemake names: its rules', and conda's own.
