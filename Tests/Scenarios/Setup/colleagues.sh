@@ -179,7 +179,7 @@ sees_off_a_leaver() {
 reports_removed_tasks() {
     await "the tasks are removed" lists_nothing list --all --submitter alice
     client usage --since 30d -o json | jq --exit-status '.submitters[] | select(.submitter == "alice") | .tasks.complete >= 2'
-    says 0 'gpu2 left the cluster with the daily totals' client usage --since 30d
+    says 0 'gpu2, gpu3 left the cluster with the daily totals' client usage --since 30d
 }
 
 sees_off_a_primary_member() {
