@@ -57,7 +57,7 @@ are_core() {
 
 # run_core_tests DIRECTORY TARGET: runs one test at a time, at idle priority, and prints each suite's CPU time.
 run_core_tests() {
-    local line output tests own its ticks before=0 tenths ticks_per_second
+    local line output tests shell_stat its ticks before=0 tenths ticks_per_second
     ticks_per_second=$(getconf CLK_TCK)
     exec {output}< <(exec chrt --idle 0 env --default-signal -u TERM "$1/magpiePackageTests.xctest" \
         --testing-library swift-testing --no-parallel --filter "^$2\\." 2>&1)
@@ -66,9 +66,9 @@ run_core_tests() {
         printf '%s\n' "$line"
         [[ $line =~ ^(✔|✘)\ Suite\ ([^ ]+) ]] || continue
         # Once the tests have ended, their time counts as that of this shell's children.
-        read -ra own <"/proc/$BASHPID/stat"
-        read -ra its 2>/dev/null <"/proc/$tests/stat" || { its=() && read -ra own <"/proc/$BASHPID/stat"; }
-        ticks=$((own[15] + own[16] + ${its[13]-0} + ${its[14]-0} + ${its[15]-0} + ${its[16]-0}))
+        read -ra shell_stat <"/proc/$BASHPID/stat"
+        read -ra its 2>/dev/null <"/proc/$tests/stat" || { its=() && read -ra shell_stat <"/proc/$BASHPID/stat"; }
+        ticks=$((shell_stat[15] + shell_stat[16] + ${its[13]-0} + ${its[14]-0} + ${its[15]-0} + ${its[16]-0}))
         tenths=$(((ticks - before) * 10 / ticks_per_second)) before=$ticks
         printf '%5d.%d s of CPU  %s.%s\n' $((tenths / 10)) $((tenths % 10)) "$2" "${BASH_REMATCH[2]}"
     done

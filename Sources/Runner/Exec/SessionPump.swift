@@ -302,6 +302,8 @@ final class SessionPump: @unchecked Sendable {
 
     private func passInput() {
         let part = lock.withLock { Array(input.waiting.prefix(SessionPump.packetSizeBytesMax)) }
+        // The program must see a new size before the keys that were typed after it.
+        resizeIfDue()
         var count = part.count
         if let target = ends.input {
             count = Glibc.write(target.number, part, part.count)
