@@ -138,7 +138,9 @@ import Testing
 
     @Test(.slow) func `outside a fault storm, a majority of machines is always up`() {
         for seed in 1...12 as ClosedRange<UInt64> {
-            let scenario = scenario(seed: seed, nodes: 5, faults: [.crash, .reboot, .freeze])
+            var scenario = scenario(seed: seed, nodes: 5, faults: [.crash, .reboot, .freeze])
+            // An upgrade from two releases behind stops all nodes at once, and is no fault.
+            scenario.isRollingUpgrade = false
             var absent: Set<String> = []
             var most = 0
             let report = World.run(scenario) { line in
