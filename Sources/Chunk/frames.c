@@ -115,13 +115,6 @@ void log_end(int code, enum cause cause) {
     append_end(ended_count++);
 }
 
-void log_overwritten(const char *path) {
-    begin_record('w', 0, now_ms());
-    for (; *path != 0; path++) append(",%d", (unsigned char)*path);
-    append(";");
-    flush();
-}
-
 uint64_t log_flush_if_due(void) {
     if (line_size > 0 && now_ms() >= line_due) flush();
     if (written_size >= summary_due_size) log_summary();

@@ -5,8 +5,6 @@
 
 // The most bytes of output in one log line.
 enum { output_size_max = 8000 };
-// The longest path of `log_overwritten`; each byte takes up to four in the line.
-enum { overwritten_path_size_max = 1000 };
 
 // The raw values of `LogStream` and `ChunkLog.End.Cause`.
 enum stream { stream_output = 1, stream_errors = 2 };
@@ -19,9 +17,6 @@ void log_start(void);
 void log_output(enum stream stream, const char *bytes, size_t size);
 
 void log_end(int code, enum cause cause);
-
-// Names a file that one member wrote and a later one overwrote.
-void log_overwritten(const char *path);
 
 // Flushes start and end records that are due, and now and then a summary. Returns when to call it
 // again, as a time of `now_ms`, or UINT64_MAX.

@@ -28,6 +28,9 @@ enum { window_ms = 200, busy_share = 10 };
 // How long a pipe's reader may take before its first read, and after its last.
 enum { filter_pause_ms = 2000 };
 
+// The state and the flags of a listening socket in /proc/net.
+enum { tcp_listening = 0x0A, unix_listening = 0x10000 };
+
 // How many open files are noted at a stop.
 enum { open_count_max = 64 };
 
@@ -35,7 +38,7 @@ static const char notes_path[] = "/dev/.magpie-notes";
 static struct stat task_input;
 
 struct process {
-    pid_t id, parent, session;
+    pid_t id, parent, group, session;
     char state;
     bool is_sleep;  // the program that uses none of the descriptors that it inherits
     uint64_t ticks;
@@ -53,6 +56,7 @@ static bool read_process(pid_t id, struct process *process) {
     for (int field = 4; field <= 17; field++) {
         long long value = strtoll(next, &next, 10);
         if (field == 4) process->parent = (pid_t)value;
+        if (field == 5) process->group = (pid_t)value;
         if (field == 6) process->session = (pid_t)value;
         if (field >= 14) process->ticks += (uint64_t)value;
     }
@@ -78,9 +82,9 @@ static bool next_leftover(DIR *processes, struct process *process) {
 
 void remember_task_input(void) { fstat(STDIN_FILENO, &task_input); }
 
-struct leftovers watch_leftovers(uint64_t grace_ms) {
+struct leftovers watch_leftovers(pid_t program, uint64_t grace_ms) {
     uint64_t now = now_ms();
-    return (struct leftovers){.deadline = now + grace_ms, .window_start = now, .ticks = UINT64_MAX};
+    return (struct leftovers){.program = program, .deadline = now + grace_ms, .window_start = now, .ticks = UINT64_MAX};
 }
 
 // Whether leftovers were busy. Being runnable counts too, as a loaded machine gives little CPU
@@ -119,16 +123,73 @@ static bool is_filtering(struct leftovers *leftovers, int unread_size, uint64_t 
     return (leftovers->has_read && unread_size > 0) || now < leftovers->read_at + filter_pause_ms;
 }
 
+// Whether a table in /proc/net has a listening socket with this inode.
+static bool is_listed(const char *table, const char *format, unsigned listening, unsigned long inode) {
+    bool is_found = false;
+    FILE *rows = fopen(table, "re");
+    if (rows == NULL) return false;
+    for (char row[512]; !is_found && fgets(row, sizeof row, rows) != NULL;) {
+        unsigned state;
+        unsigned long number;
+        is_found = sscanf(row, format, &state, &number) == 2 && state == listening && number == inode;
+    }
+    fclose(rows);
+    return is_found;
+}
+
+static bool listens(const struct process *process) {
+    static const char tcp_row[] = "%*s %*s %*s %x %*s %*s %*s %*s %*s %lu";
+    char link[320];
+    bool is_found = false;
+    snprintf(link, sizeof link, "/proc/%d/fd", process->id);
+    DIR *descriptors = opendir(link);
+    if (descriptors == NULL) return false;
+    for (struct dirent *entry; !is_found && (entry = readdir(descriptors)) != NULL;) {
+        struct stat file;
+        if (fstatat(dirfd(descriptors), entry->d_name, &file, 0) != 0 || !S_ISSOCK(file.st_mode)) continue;
+        is_found = is_listed("/proc/net/tcp", tcp_row, tcp_listening, file.st_ino) ||
+                   is_listed("/proc/net/tcp6", tcp_row, tcp_listening, file.st_ino) ||
+                   is_listed("/proc/net/unix", "%*s %*s %*s %x %*s %*s %lu", unix_listening, file.st_ino);
+    }
+    closedir(descriptors);
+    return is_found;
+}
+
+// Whether a leftover process is a server, which would never end by itself.
+static bool has_server(void) {
+    bool is_found = false;
+    DIR *processes = opendir("/proc");
+    for (struct process process; !is_found && next_leftover(processes, &process);) is_found = listens(&process);
+    if (processes != NULL) closedir(processes);
+    return is_found;
+}
+
+// Whether a process runs a script that the program has put into the background, as `(sleep 2; job) &` does.
+//
+// That is work even while it sleeps. A helper such as ssh-agent leaves the program's process group.
+static bool is_background_script(const struct process *process, pid_t program) {
+    static const char *const interpreters[] = {"sh", "bash", "dash", "zsh", "python", "perl", "R", "julia", "node", "ruby"};
+    char link[32], path[PATH_MAX] = "";
+    snprintf(link, sizeof link, "/proc/%d/exe", process->id);
+    if (process->group != program || readlink(link, path, sizeof path - 1) <= 0) return false;
+    char *name = basename(path);
+    name[strcspn(name, "0123456789.")] = 0;
+    for (size_t index = 0; index < sizeof interpreters / sizeof *interpreters; index++)
+        if (strcmp(name, interpreters[index]) == 0) return true;
+    return false;
+}
+
 bool is_worth_waiting(struct leftovers *leftovers) {
     DIR *processes = opendir("/proc");
     uint64_t ticks = 0;
     int unread_size = 0;
-    bool is_any_left = false, is_busy = false;
+    bool is_any_left = false, is_busy = false, has_script = false;
     for (struct process process; next_leftover(processes, &process); is_any_left = true) {
         int size = unread_input_size(&process);
         if (size > unread_size) unread_size = size;
         ticks += process.ticks;
         is_busy = is_busy || process.state == 'R' || process.state == 'D';
+        has_script = has_script || is_background_script(&process, leftovers->program);
     }
     if (processes != NULL) closedir(processes);
     if (!is_any_left) {
@@ -141,7 +202,7 @@ bool is_worth_waiting(struct leftovers *leftovers) {
     leftovers->look_count++;
     leftovers->busy_count += is_filtering(leftovers, unread_size, now) || is_busy || is_output_unread();
     if (now - leftovers->window_start < window_ms) return now < leftovers->deadline;
-    leftovers->was_working = is_window_busy(leftovers);
+    leftovers->was_working = is_window_busy(leftovers) || (has_script && !has_server());
     leftovers->window_start = now;
     leftovers->used_ticks = 0;
     leftovers->look_count = leftovers->busy_count = 0;
@@ -203,20 +264,6 @@ static int note_results(char letter, int count_max) {
     }
     if (processes != NULL) closedir(processes);
     return count;
-}
-
-// Whether a leftover process writes to a log or /dev/null, as `server >log &` does.
-static bool has_server(void) {
-    bool is_found = false;
-    DIR *processes = opendir("/proc");
-    for (struct process process; !is_found && next_leftover(processes, &process);) {
-        char link[32], path[PATH_MAX] = "";
-        snprintf(link, sizeof link, "/proc/%d/fd/1", process.id);
-        is_found = readlink(link, path, sizeof path - 1) > 0 && path[0] == '/' &&
-                   (is_log(path) || strcmp(path, "/dev/null") == 0);
-    }
-    if (processes != NULL) closedir(processes);
-    return is_found;
 }
 
 void note_writer(const struct leftovers *leftovers) {

@@ -2,11 +2,13 @@
 #pragma once
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 // How often `is_worth_waiting` must be called.
 enum { leftover_look_ms = 10 };
 
 struct leftovers {
+    pid_t program;
     uint64_t deadline, window_start;
     // The leftovers' total CPU time at the last poll, and their use in this window.
     uint64_t ticks, used_ticks;
@@ -22,7 +24,7 @@ struct leftovers {
 void remember_task_input(void);
 
 // Starts waiting for leftover processes, after the program was reaped.
-struct leftovers watch_leftovers(uint64_t grace_ms);
+struct leftovers watch_leftovers(pid_t program, uint64_t grace_ms);
 
 // Polls the leftovers: false once none is left, all are idle, or the grace period is over.
 bool is_worth_waiting(struct leftovers *leftovers);

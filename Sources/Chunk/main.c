@@ -31,10 +31,10 @@
 #include "frames.h"
 #include "leftovers.h"
 #include "members.h"
-#include "overwrites.h"
 #include "parent.h"
 #include "process.h"
 #include "ranks.h"
+#include "results.h"
 #include "shells.h"
 #include "system.h"
 
@@ -163,7 +163,7 @@ static void serve(struct member *member, uint64_t due) {
 // Waits for a member's leftover processes; this never changes the member's result.
 static void wait_for_leftovers(struct member *member) {
     if (member->cause != cause_exited || member->code > 128 || !has_live_children()) return;
-    struct leftovers leftovers = watch_leftovers(settings.grace_ms);
+    struct leftovers leftovers = watch_leftovers(member->process, settings.grace_ms);
     while (is_worth_waiting(&leftovers) && !is_stopped && now_ms() < member->stop_at)
         for (uint64_t due = now_ms() + leftover_look_ms; now_ms() < due;) serve(member, due);
     note_writer(&leftovers);
@@ -231,7 +231,7 @@ static int run_members(char **command) {
         if (is_stopped) break;
         uint32_t index = next_member();
         bool is_success = run_member(command);
-        enum result result = look_for_overwrites(position == 0 || position == settings.member_count - 1);
+        enum result result = look_for_results(position == 0 || position == settings.member_count - 1);
         success_count += is_success;
         has_results = has_results || result == result_found;
         if (is_success && result == result_none) idle_members[idle_count++] = index;
@@ -239,7 +239,6 @@ static int run_members(char **command) {
     // Report members without results only if another had some. Otherwise the results may be behind
     // a symlink, which the runner checks.
     for (int place = 0; has_results && place < idle_count; place++) note_no_result(idle_members[place]);
-    log_overwrites();
     log_summary();
     if (success_count == settings.member_count) return 0;
     return is_stopped ? 128 + settings.stop_signal : 1;

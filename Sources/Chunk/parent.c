@@ -31,8 +31,8 @@ static bool awaits_stop(long milliseconds) {
     return sigtimedwait(&urgent, &received, &time) > 0 && is_stop(&received);
 }
 
-static void wait_for_leftovers(uint64_t grace_ms) {
-    struct leftovers leftovers = watch_leftovers(grace_ms);
+static void wait_for_leftovers(pid_t program, uint64_t grace_ms) {
+    struct leftovers leftovers = watch_leftovers(program, grace_ms);
     while (is_worth_waiting(&leftovers)) {
         if (!awaits_stop(leftover_look_ms)) continue;
         note_exit_before_stop();
@@ -75,6 +75,6 @@ int run_as_parent(char **command, uint64_t grace_ms, char **arguments) {
     if (have_children_succeeded()) note_children_succeeded();
     if (WIFSIGNALED(status)) return 128 + WTERMSIG(status);
     if (is_stopped || awaits_stop(0)) note_open_files();
-    else wait_for_leftovers(grace_ms);
+    else wait_for_leftovers(child, grace_ms);
     return WEXITSTATUS(status);
 }

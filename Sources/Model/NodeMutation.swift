@@ -218,6 +218,8 @@ package enum NodeMutation: String, MutationSwitch {
     case requeuesHeldJobsInPlace
     /// A node starts a requeued Slurm job without the files that it had written.
     case dropsRequeuedFiles
+    /// A node lets a task complete although its results are not those of a local run.
+    case completesWrongResults
     /// A node that has moved to another address never returns.
     case forgetsUsualAddress
     /// A node that gets no datagrams does not say so.

@@ -336,22 +336,24 @@ struct OptionSample: CustomTestStringConvertible, Sendable {
                 """#,
             line: "client run --delete --here true"),
         OptionSample(
-            testDescription: "a watched home",
+            testDescription: "a watched home, and a path outside it",
             request: #"""
                 {"command":["true"],"files":{},"local_paths":["/p"],"delete":true,\#
                 "local_home":"/h","at_home":true,"home_paths":["d"],"home_link":"/l",\#
-                "cache_generation":2,"local_commit":"ab","local_changes":true,"local_watched":["."]}
+                "cache_generation":2,"local_commit":"ab","local_changes":true,\#
+                "local_watched":["."],"outside_paths":["/s"]}
                 """#,
             wire: #"""
-                VAEGAQR0cnVlBQVkgICAIAYCgAQIAQELBYCQ38BKOwEHPAMAAABdBAECL3BeAQFfAwIvaHwBAX4D\#
-                AQFkfwMCL2yBAQECgwEDAmFihQEBAZEBAwEBLg==
+                WwEGAQR0cnVlBQVkgICAIAYCgAQIAQELBYCQ38BKOwEHPAMAAABdBAECL3BeAQFfAwIvaHwBAX4D\#
+                AQFkfwMCL2yBAQECgwEDAmFihQEBAZEBAwEBLpoBBAECL3M=
                 """#,
             shown: #"""
                 {"at_home":true,"cache_generation":2,"command":["true"],"cpus":0.1,"delete":true,\#
                 "files":{},"grace_seconds":10,"home_link":"/l","home_paths":["d"],\#
                 "local_changes":true,"local_commit":"ab","local_home":"/h","local_paths":["/p"],\#
                 "local_watched":["."],"memory":67108864,"network":"none","on_partition":"rerun",\#
-                "pids":4096,"restart":"on-node-loss","unnamed_limits":["cpus","memory","pids"]}
+                "outside_paths":["/s"],"pids":4096,"restart":"on-node-loss",\#
+                "unnamed_limits":["cpus","memory","pids"]}
                 """#,
             line: "client run --delete --here true"),
         OptionSample(
@@ -457,7 +459,7 @@ struct OptionSample: CustomTestStringConvertible, Sendable {
                 "on_partition":"rerun","pids":4096,"restart":"on-node-loss",\#
                 "unnamed_limits":["cpus","memory","pids"]}
                 """#,
-            line: "client run --checkpoint ck --checkpoint-outputs true"),
+            line: "client run --checkpoint ck true"),
     ]
 
     /// The properties of the released OpenAPI schema `Spec`, without their descriptions.

@@ -49,12 +49,15 @@ import Testing
                 spec.localVariables, spec.watchedFolders
             )
             (again.livesAtHome, again.homePaths) = (spec.livesAtHome, spec.homePaths)
+            again.outsidePaths = spec.outsidePaths
             (again.homeLink, again.cacheGeneration) = (spec.homeLink, spec.cacheGeneration)
             (again.localCommit, again.hasLocalChanges) = (spec.localCommit, spec.hasLocalChanges)
         }
         // Ignore these fields too, which depend on the current folder.
         (again.localFolder, again.localOptions) = (spec.localFolder, spec.localOptions)
         again.replacesInWords = spec.replacesInWords
+        // The client sets this when it submits a task with a checkpoint.
+        again.checkpointsOutputs = spec.checkpointsOutputs
         (again.localArchitecture, again.programArchitecture) = (
             spec.localArchitecture, spec.programArchitecture
         )
@@ -93,7 +96,7 @@ import Testing
         let setByNodes = [
             "account", "dataHolders", "retried", "scheduleRole", "sketches", "submitter",
             "submittingTask", "parallelCeiling", "accountName", "memoryCapBytes",
-            "hasTrustedSubmitter", "unknownFields", "replaced", "architecture",
+            "hasTrustedSubmitter", "unknownFields", "replaced", "architecture", "isStrict",
         ]
         // The API omits software digests, so these samples can't set `software`;
         // `SoftwareUploadTests` covers it.

@@ -42,7 +42,8 @@ record_unstored_files() {
 }
 
 has_log_head() {
-    client logs "$1" 2>&1 | sed -E 's/^0+//' >trimmed
+    # The client also says that the log has a gap, and exits with 1.
+    { client logs "$1" 2>&1 || true; } | sed -E '/^client: /d; s/^0+//' >trimmed
     prints $'1\n5000' sed -n '1p; $p' trimmed && grep 'of the log are left out here' trimmed
 }
 

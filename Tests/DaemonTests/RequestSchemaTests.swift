@@ -58,6 +58,7 @@ import Testing
         "local_paths":% | [] ["/a"] ["/a","/b","/c","/d"] null | ["a"] [""] ["/a","/b","/c","/d","/e"] "/a"
         "at_home":% | true false null | 1
         "home_paths":% | [] ["a"] ["a","b/c"] null | ["/a"] [""] "a"
+        "outside_paths":% | [] ["/a"] ["/a","/b/c/"] null | ["a"] [""] "/a"
         "home_link":% | "/a" null | "a" ""
         "local_watched":% | [] ["."] ["a","b/c"] null | ["/a"] [""] "a"
         "arch":% | "x86_64" "amd64" "aarch64" "arm64" "any" null | "arm" "" 1

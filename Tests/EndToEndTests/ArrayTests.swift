@@ -108,11 +108,11 @@ struct ArrayTests {
             printf '#!/bin/sh\ncp "$1" "$1.mp3"; echo "$MAGPIE_ENTRY" >last\n' >encode
             chmod +x encode
             echo 1 >'a b.wav'; echo 2 >'$(c).wav'
-            find . -name '*.wav' | exits 0 client run --here --name wav --each-line - ./encode {}
+            find . -name '*.wav' | exits 125 client run --here --name wav --each-line - ./encode {}
             holds 'a b.wav.mp3' 1; holds '$(c).wav.mp3' 2
             said 'kept last, which another member wrote'
             [ "$(cat last last.task-? | sort | xargs -d '\n')" = './$(c).wav ./a b.wav' ]
-            client cp --force wav: all/
+            exits 125 client cp --force wav: all/
             [ "$(ls all | wc -l)" = 4 ]
             client cp "$(client list --name wav -o name)_2": one/
             [ "$(ls one | wc -l)" = 2 ]

@@ -55,7 +55,7 @@ struct ContainerOptionTests {
         Row(
             options: ["--userns"],
             script:
-                "id -u; echo x > /srv/x; stat -c %u /srv/x; wc -l < /proc/self/uid_map; id -u nobody",
+                "id -u; echo x > /srv/x; stat -c %u /srv/x; rm /srv/x; wc -l < /proc/self/uid_map; id -u nobody",
             output: "0\n0\n1\n65534\n"),
         Row(
             options: ["--userns", "--network", "host"], script: "true", code: 125,

@@ -96,8 +96,8 @@ struct LogTests {
                 try await shell.run(
                     #"""
                     ends() {
-                        last=$1; shift; client logs "$@" long >out 2>&1 &&
-                            grep -q '^magpie: .* of the log are left out' out &&
+                        last=$1; shift; ! client logs "$@" long >out 2>err &&
+                            grep -q '^magpie: .* of the log are left out' out err &&
                             [ "$(head -1 out) $(tail -1 out)" = "seed $last" ]
                     }
                     \#(script)
@@ -116,7 +116,7 @@ struct LogTests {
             try await run(
                 #"""
                 await ends 20000
-                exits 0 client logs "$(cat array)_1" >out; [ "$(head -1 out)" = seed ]
+                exits 1 client logs "$(cat array)_1" >out; [ "$(head -1 out)" = seed ]
                 said 'member 1 is missing \([0-9]+ bytes\)'
                 await sh -c 'client logs --tail 1 "$(cat array)_2" | grep -x 100000'
                 """#)

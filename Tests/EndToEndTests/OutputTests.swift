@@ -60,7 +60,7 @@ struct OutputTests {
                 array=$(client run -d --download . --array 1-4 sh -c 'echo $MAGPIE_ARRAY_INDEX >out.txt; echo 0 >same')
                 exits 0 client run --name clash --upload-from $array sh -c 'grep . *' >found
                 said "kept as 'out.txt.task-2' and 2 more"
-                client cp $array: all/
+                exits 125 client cp $array: all/
                 [ "$(cd all; grep . *)" = "$(cat found)" ]; [ $(wc -l <found) = 5 ]
                 [ $(client status clash | grep -c 'out.txt.task-2') = 1 ]
                 each=$(client run -d --upload-from $array --array 1-2 true)
@@ -79,14 +79,11 @@ struct OutputTests {
                 holds found 'b a'; said "kept as 'f.task-.*replaced the uploaded 'f'"
                 """#),
             FileScenario(
-                "members of one chunk that overwrite an output are reported",
+                "members of one chunk share a folder, as in a loop",
                 #"""
                 job='i=$MAGPIE_ARRAY_INDEX; echo $i >scratch; echo $i >>all.txt; echo $i >out.txt'
-                exits 0 client run --name over --download '*.txt' --array 1-4 --chunk 4 sh -c "$job"
-                said "last version is kept: 'out.txt';"
-                client status over | grep "^Notice: .*'out.txt'"
-                exits 0 client cp over: all/; said "'out.txt'"
-                exits 0 client run --upload-from over true; said "overwritten 'out.txt'"
+                exits 0 client run --download '*.txt' --array 1-4 --chunk 4 sh -c "$job"
+                holds out.txt 4; holds all.txt "$(seq 4)"; [ ! -e scratch ]
                 """#),
             FileScenario(
                 "wait exits as run does when files were not stored",

@@ -40,8 +40,8 @@ enum RankScenarios {
         FileScenario(
             "every rank with stray files is named",
             #"""
-            exits 0 client run --here --nodes 3 sh -c 'echo 1 >/r$MAGPIE_RANK'
-            said "rank 0: new files .*'/r0'.*likewise ranks 1, 2"
+            exits 125 client run --here --nodes 3 sh -c 'echo 1 >/r$MAGPIE_RANK'
+            said "rank 0: it wrote files where nothing comes back.*'/r0'.*likewise ranks 1, 2"
             """#),
         FileScenario(
             "a failed rank gives the exit code, and restarts, retries and schedules have all ranks",
@@ -100,10 +100,10 @@ enum RankScenarios {
         FileScenario(
             "outputs are merged, and those that were not stored are reported",
             #"""
-            exits 0 client run --name merged --nodes 3 --here sh -c 'echo $MAGPIE_RANK | tee own$MAGPIE_RANK >both; echo x >same'
+            exits 125 client run --name merged --nodes 3 --here sh -c 'echo $MAGPIE_RANK | tee own$MAGPIE_RANK >both; echo x >same'
             said 'version of rank 1 is both.task-1; likewise both.task-2'
             [ "$(ls | xargs)" = 'both both.task-1 both.task-2 own0 own1 own2 same' ]; holds both 0
-            client cp merged: ../copy/; diff -r . ../copy
+            exits 125 client cp merged: ../copy/; diff -r . ../copy
             exits 1 client cp merged:both -; said 'name one with --rank'
             [ "$(client cp --rank 2 merged:both -)" = 2 ]
             exits 125 client run --name deep --nodes 2 --download . \

@@ -9,6 +9,7 @@ import Testing
         case followsDatabase, otherKind, knownKind, emptyPartial, bringsRows, git
         case equal, setInUse, unsentJournal, staleCompanions, displacesJournals, open, diverged,
             echo
+        case othersResult, addsUp, excluded, spared
     }
 
     /// Notes which costly facts the rule asks for.
@@ -42,6 +43,11 @@ import Testing
         var isOpenForWriting: Bool { ask(.open) }
         var isEcho: Bool { flags.contains(.echo) }
         var hasDiverged: Bool { ask(.diverged) }
+        var isOthersResult: Bool { flags.contains(.othersResult) }
+        var addsUp: Bool { ask(.addsUp) }
+        var sparing: Sparing? {
+            flags.contains(.spared) ? .all : flags.contains(.excluded) ? .unsent : nil
+        }
 
         private func ask(_ flag: Flag) -> Bool {
             asked.insert(flag)
@@ -99,6 +105,14 @@ import Testing
         Row(.upload, [.git, .equal], .adopt),
         Row(.user, [.git, .changed], .saveBeside(.changedLocally)),
         Row(.ancestor, [.changed, .diverged], .backUpAndWrite(.diverged)),
+        Row(.sibling, [.changed, .othersResult, .addsUp], .addUp),
+        Row(.download, [.changed, .othersResult, .addsUp, .equal], .addUp),
+        Row(.download, [.changed, .othersResult, .addsUp, .forced], .backUpAndWrite(.history)),
+        Row(.user, [.changed, .addsUp], .saveBeside(.changedLocally)),
+        Row(.user, [.excluded], .withhold(.unsent)), Row(.user, [.excluded, .equal], .adopt),
+        Row(.user, [.spared, .changed], .withhold(.all)), Row(.user, [.spared, .equal], .confirm),
+        Row(.user, [.spared, .otherKind], .withhold(.all)),
+        Row(.absent, [.spared], .withhold(.all)),
     ]
 
     @Test(arguments: histories + obstacles)

@@ -93,6 +93,7 @@ final class RoundTrip {
             case .unrecorded: lines.append("unrecorded")
             case .newStore(let path): lines.append("new store \(path.suffix(12))")
             case .grown(_, let sizeBytes): lines.append("grown to \(sizeBytes >> 20)")
+            case .withheld(let path, _, _): lines.append("withheld \(path)")
             case .backdated: lines.append("backdated")
             case .partial(let path): lines.append("partial \(path)")
             }

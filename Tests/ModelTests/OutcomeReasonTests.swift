@@ -18,7 +18,7 @@ import Testing
         #expect(!read.text.isEmpty && text.hasPrefix(read.text))
     }
 
-    @Test(arguments: [0, 82, 600])
+    @Test(arguments: [0, 58, 600])
     func `marks and the cause of every remark fit beside the longest trees`(textSize: Int) throws {
         var outputs = AttemptOutputs(files: try Self.tree(1), log: try Self.tree(2))
         outputs.marks = try Self.tree(3)

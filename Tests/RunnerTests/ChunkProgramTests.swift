@@ -16,8 +16,7 @@ import Testing
     /// Runs one array member for each entry, in the test's folder, and returns the exit code and
     /// the raw output.
     private func run(
-        _ command: [String], _ entries: [String], timeout: Duration? = nil,
-        watching work: String? = nil
+        _ command: [String], _ entries: [String], timeout: Duration? = nil
     ) throws -> (code: Int32, bytes: [UInt8]) {
         var generator = SystemRandomNumberGenerator()
         let chunk = ChunkSpec(
@@ -28,7 +27,7 @@ import Testing
         let (members, log) = (folder.path + "/members", folder.path + "/log")
         Files.remove(members)
         let file = MemberFile(
-            chunk: chunk, stopSignal: SIGUSR1, grace: timeout ?? .zero, workFolder: work)
+            chunk: chunk, stopSignal: SIGUSR1, grace: timeout ?? .zero, workFolder: nil)
         try file.write(to: members) { add in
             for (index, entry) in zip(chunk.indices, entries) { try add(index, Array(entry.utf8)) }
         }
@@ -66,24 +65,6 @@ import Testing
         let ends = transcript.log.ends.compactMap { $0 }
         let times = ends.flatMap { [$0.started.milliseconds, $0.ended.milliseconds] }
         #expect(times == times.sorted() && times[0] > 1_700_000_000_000)
-    }
-
-    @Test(arguments: [
-        ("echo $i >f", "f"), ("mkdir -p d/e; echo $i >t; mv t d/e/é", "d/e/é"),
-        ("(head -c 99999 /dev/zero; echo $i) >f", "f"), ("seq $((4 - i)) >f", "f"),
-        ("[ $i = 2 ] || echo $i >f", "f"), ("echo $i >>f", ""), ("seq 20000 >>f", ""),
-        ("echo same >f", ""), ("echo $i >f$i", ""), ("echo $i >f; rm f", ""),
-        ("ln -sfn .. up; echo $i >up/f", ""),
-    ])
-    func `a file that members overwrite is reported`(script: String, path: String)
-        throws
-    {
-        let work = folder.path + "/work"
-        try Files.makeDirectory(work, mode: 0o755)
-        let command = ["sh", "-c", "cd work; i=$MAGPIE_ENTRY; \(script)"]
-        let (code, bytes) = try run(command, ["1", "2", "3"], watching: work)
-        let found = parse(bytes, count: 3).log.overwritten
-        #expect(code == 0 && found == (path.isEmpty ? [] : [Array(path.utf8)]))
     }
 
     @Test func `a program that cannot run fails its member with the usual code`() throws {

@@ -98,8 +98,9 @@ import TreeFixtures
         } _: { _, connection in
             code = await LocalUser.$current.withValue(LocalUser(variables: [:])) {
                 await FileReturn(
-                    api: BlobAPI(connection), isWanted: isWanted, patterns: patterns,
-                    destination: .init(path: folder.path), catchesSignals: false
+                    api: BlobAPI(connection), isWanted: isWanted,
+                    plan: .init(path: folder.path, request: .all(patterns: patterns)),
+                    catchesSignals: false
                 ).run(for: task)
             }
         }
@@ -138,7 +139,7 @@ import TreeFixtures
         let folder = try ScratchFolder()
         if selection.entryCount > 0 {
             var options = MergeOptions()
-            selection.narrow(&options.scope)
+            options.scope = selection.scope
             try TreeUnpacker.merge(tree.digest, from: blobs, into: folder.path, options: options)
         }
         #expect(folder.files.keys.sorted().joined(separator: " ") == expected)

@@ -39,12 +39,13 @@ import TreeFixtures
         let folder = try ScratchFolder()
         try await serve { api in
             let files = FileReturn(
-                api: api, isWanted: true, patterns: [],
-                destination: .init(path: folder.path), catchesSignals: false)
-            #expect(
-                await LocalUser.$current.withValue(LocalUser(variables: [:])) {
-                    await files.run(for: task)
-                } == nil)
+                api: api, isWanted: true,
+                plan: .init(path: folder.path), catchesSignals: false)
+            let code = await LocalUser.$current.withValue(LocalUser(variables: [:])) {
+                await files.run(for: task)
+            }
+            // Two ranks' versions of one file fail the run.
+            #expect(code == (folder.files.keys.contains { $0.contains(".task-") } ? 125 : nil))
         }
         return folder.files
     }

@@ -36,13 +36,13 @@ import TreeFixtures
         try await FakeNode.run { request, _ in
             try FakeNode.read(request) { digest in trees.compactMap { $0.1[digest] }.first }
         } _: { _, connection in
-            let files = LocalUser.$current.withValue(LocalUser(variables: [:])) {
-                LiveSyncFiles(of: Self.task, into: .init(path: home.path), patterns: [])
-            }
             let ending = FileReturn(
-                api: BlobAPI(connection), isWanted: true, patterns: [],
-                destination: .init(path: home.path), catchesSignals: false)
-            try await body(LiveSync(files, ending: ending), home, views)
+                api: BlobAPI(connection), isWanted: true, plan: .init(path: home.path),
+                catchesSignals: false)
+            let liveSync = LocalUser.$current.withValue(LocalUser(variables: [:])) {
+                LiveSync(of: Self.task, ending: ending)
+            }
+            try await body(liveSync, home, views)
         }
     }
 

@@ -66,8 +66,8 @@ struct RequestCountTests {
             var ended = task
             ended.outputs = OutputsView(files: TreeView(tree))
             let files = FileReturn(
-                api: BlobAPI(connection), isWanted: true, patterns: [],
-                destination: .init(path: copy.path), catchesSignals: false)
+                api: BlobAPI(connection), isWanted: true,
+                plan: .init(path: copy.path), catchesSignals: false)
             #expect(
                 await LocalUser.$current.withValue(LocalUser(variables: [:])) {
                     await files.run(for: ended)
@@ -100,7 +100,8 @@ struct RequestCountTests {
                 of: array, .init(runPatterns: []), BlobAPI(connection))
             let download = LocalUser.$current.withValue(LocalUser(variables: [:])) {
                 Download(
-                    .all(patterns: []), of: array, into: .init(path: copy.path), BlobAPI(connection)
+                    of: array, in: DownloadSession(.init(path: copy.path), of: array),
+                    BlobAPI(connection)
                 )
             }
             try await download.finishing { try await results.forEachBatch(download.merge) }

@@ -235,6 +235,12 @@ package struct Checker: Sendable {
 
     private func lie(in status: TaskStatus, wasCancelRequested: Bool) -> String? {
         switch status.state {
+        case .complete where status.spec.isStrict && status.hasWrongResult:
+            "its results are wrong"
+        case .failed
+        where status.spec.isStrict && status.hasWrongResult && status.exit?.code == 125
+            && exitCodes[status.id]?.contains(0) == true:
+            nil
         case .complete where status.exit?.code != 0 || exitCodes[status.id]?.contains(0) != true:
             "no attempt exited with 0"
         case .failed where !hasFailed(status):
@@ -265,6 +271,12 @@ package struct Checker: Sendable {
 
     /// A task's confirmed final state, once any node has shown it.
     package func outcome(of task: TaskID) -> TaskState? { outcomes[task] }
+}
+
+extension TaskStatus {
+    fileprivate var hasWrongResult: Bool {
+        outputs.committed.remarks.contains(where: \.cause.failsTask)
+    }
 }
 
 /// An invariant violation and its time.

@@ -179,6 +179,9 @@ extension World {
                 outputs.marks = files.library.tree(of: .marks(id), sizeBytes: 100)
             }
         }
+        if scenario.hasWrongResults, files.library.tree(of: .outputs(id)).digest.bytes[2] % 3 == 0 {
+            outputs.remarks = [OutputRemark(.killedWriter)]
+        }
         for tree in outputs.trees { store(tree, on: machine) }
         return outputs
     }

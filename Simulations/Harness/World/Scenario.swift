@@ -116,6 +116,8 @@ package struct Scenario: Sendable {
     package var memberChance = 0.0
     /// Whether some programs leave processes behind, and some outputs list deleted inputs.
     package var hasLeftovers = false
+    /// Whether some programs exit with 0 although their results are not those of a local run.
+    package var hasWrongResults = false
     /// Whether power may fail between storing outputs and reporting them to the node.
     package var losesPowerWhileStoring = false
     /// Whether machines may lose mounts, be busy with other programs, or cause array members to

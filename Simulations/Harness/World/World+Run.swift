@@ -160,6 +160,8 @@ extension World {
         pauses.equip(&job.spec, for: scenario)
         equipMembers(of: &job, at: due)
         chooseArchitecture(of: &job)
+        // Some tasks stand for those of an earlier release.
+        job.spec.isStrict = scenario.hasWrongResults && job.id.value.low % 4 != 0
         let number = clients.add(job)
         planCancelOfMisfit(number, at: due)
         planUpdates(of: number, at: due)

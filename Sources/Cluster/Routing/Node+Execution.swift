@@ -71,6 +71,7 @@ extension Node {
         (context.canPause, context.isPoweringOff) = (
             configuration.canPause, lifecycle.isPoweringOff
         )
+        context.mutation = configuration.mutation
         return context
     }
 }

@@ -13,6 +13,7 @@ extension TaskCause {
             case .outOfMemory:
                 [AttemptFact.memoryCapped.isSaid(by: reason) ? .memoryCapped : .nodeOutOfMemory]
             case .memberCanceled: [.memberCanceled]
+            case .wrongResult: [.wrongResult]
             default: []
             }
         if exitCode == 127, ReleasedError.programMissing.isSaid(by: reason) {

@@ -36,12 +36,12 @@ extension SpecView {
             apiHelp: "Implies desk, and mounts the client, through which the submitter sends edits."
         ).only(.project),
         TaskOption(
-            "checkpoint_outputs", .init("checkpoint-outputs"), view: \.checkpointOutputs,
+            "checkpoint_outputs", nil, view: \.checkpointOutputs,
             spec: \.checkpointsOutputs, type: .flag,
             help:
                 "Store the task's other new and changed files with each checkpoint, so that its next "
                 + "attempt or a retry starts with them. Has no effect without a checkpoint folder."
-        ).only(.commands),
+        ),
         TaskOption(
             "checkpoint_every_seconds", .init("checkpoint-every", value: "duration"),
             view: \.checkpointEverySeconds, spec: \.checkpointInterval,

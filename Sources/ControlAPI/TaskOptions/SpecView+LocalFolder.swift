@@ -29,6 +29,14 @@ extension SpecView {
             help: "With at_home, the paths relative to local_home that are part of the run. Among "
                 + "the inputs and outputs they lie in the folder .magpie-home."),
         TaskOption(
+            "outside_paths", nil, view: \.outsidePaths, spec: \.outsidePaths,
+            type: OptionType<[String], [String]>.list(of: localPath).requiring(
+                { $0.count <= TaskSpec.homePathsMax },
+                else: { _ in "a task may have \(TaskSpec.homePathsMax) paths outside the home" }
+            ).accepting("maxItems", TaskSpec.homePathsMax),
+            help: "With at_home, other paths whose files are outputs, in the folder .magpie-root. "
+                + "The task has their parent folders, and those that end with a slash."),
+        TaskOption(
             "home_link", nil, view: \.homeLink, spec: \.homeLink, type: localPath,
             help: "With at_home, the submitter's HOME, if that is a link to local_home."),
         TaskOption(

@@ -65,6 +65,8 @@ package struct SpecView: Hashable, Sendable {
     package var atHome: Bool?
     /// The paths, relative to `localHome`, that count among the task's inputs and outputs.
     package var homePaths: [String]?
+    /// The absolute paths outside the project and the home whose files count among the outputs.
+    package var outsidePaths: [String]?
     /// The submitter's `HOME`, if that is a link to `localHome`.
     package var homeLink: String?
     /// The folders, relative to `localHome`, in which the node notes what the task looks for.

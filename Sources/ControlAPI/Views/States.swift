@@ -81,12 +81,13 @@ package enum ResultState: OpenEnum {
 /// The machine-readable form of a task's `reason` or `waits_for`.
 package enum TaskCause: OpenEnum {
     case timedOut, nodeOutOfMemory, memberCanceled, programMissing, inputClosed, memberAway
-    case memoryCapped
+    case memoryCapped, wrongResult
     case unknown(String)
 
     package static let names: [Self: String] = [
         timedOut: "timed_out", nodeOutOfMemory: "node_out_of_memory",
         memberCanceled: "member_canceled", programMissing: "program_missing",
         inputClosed: "input_closed", memberAway: "member_away", memoryCapped: "memory_capped",
+        wrongResult: "wrong_result",
     ]
 }

@@ -23,6 +23,7 @@ struct SubmissionRules: Sendable {
         let requested = try view.spec()
         return try await driver.read { node in
             var (spec, notices) = (requested, [String]())
+            spec.isStrict = true
             if view.container.network == nil, spec.ranks == nil {
                 spec.options.network = node.configuration.defaultNetwork
             }
@@ -44,7 +45,7 @@ struct SubmissionRules: Sendable {
         guard spec.checkpointsOutputs, spec.ranks != nil else { return [] }
         spec.checkpointsOutputs = false
         return [
-            "a new attempt will have only the checkpoint folders: --checkpoint-outputs does not "
+            "a new attempt will have only the checkpoint folders: checkpoint_outputs does not "
                 + "apply to ranks"
         ]
     }

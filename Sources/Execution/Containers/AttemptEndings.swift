@@ -135,7 +135,7 @@ struct AttemptEndings: Sendable {
         }
         var outputs = AttemptOutputs()
         outputs.isLogUnstored = allocation.spec.kind.isFolded
-        if allocation.filesToKeep != nil {
+        if allocation.storesFiles {
             outputs.failure = AttemptReason.storeTimedOut(after: timing.storeWait)
         }
         let text = "storing its outputs has timed out; check the disk"
@@ -176,11 +176,10 @@ struct AttemptEndings: Sendable {
     // MARK: Steps
 
     private func storeOutputs(of allocation: Allocation, _ context: ExecutionContext) -> [Action] {
-        let files = allocation.filesToKeep
-        let wait = files == nil ? timing.logStoreWait : timing.storeWait
+        let wait = allocation.storesFiles ? timing.storeWait : timing.logStoreWait
         return [
             .timer(.supervisor(.storeOverdue(allocation.id)), due: context.now + wait),
-            .store(.storeOutputs(allocation.id, files)),
+            .store(.storeOutputs(allocation.id, allocation.filesToKeep)),
         ]
     }
 
@@ -253,6 +252,11 @@ struct AttemptEndings: Sendable {
 extension Allocation {
     /// Whether the attempt's files are stored even if the lease ends or the guard or conmon dies.
     var keepsFilesIfLost: Bool { phase == .running && filesToKeep != nil && !survivesLoss }
+
+    /// Whether storing the attempt's outputs may include files.
+    fileprivate var storesFiles: Bool {
+        filesToKeep != nil || spec.returnsNewFiles && endCause == nil
+    }
 
     /// The files to store; `nil` if the task is handed to another node, since storing would delay
     /// its restart.

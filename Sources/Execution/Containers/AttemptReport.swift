@@ -61,7 +61,7 @@ struct AttemptReport {
                 reason: OutcomeReason.Cause.requeued(restarts: restarts).text)
         // Exit code 0 means that the program finished before any kill.
         case _ where exit.code == 0 && reason.isEmpty:
-            ended(.success, as: .complete, exit: exit, reason: "")
+            wrongResult ?? ended(.success, as: .complete, exit: exit, reason: "")
         // The task was killed to free memory, so restart it as after a node loss. The row records
         // how much it used.
         case .displaced:
@@ -135,7 +135,21 @@ struct AttemptReport {
         return neverRan(reason: cause.text, backoff: .zero)
     }
 
+    /// The `Ending` of a program that has exited with 0, if its results are not those of a local run.
+    private var wrongResult: Ending? {
+        guard allocation.spec.isStrict, !context.mutation.isOn(.completesWrongResults),
+            let remark = outputs.remarks.first(where: \.cause.failsTask)
+        else { return nil }
+        // The remark itself has the paths, and a reason has no room for them twice.
+        let cause = OutcomeReason.Cause.wrongResult(OutputRemark(remark.cause).message)
+        return failed(ExitStatus(code: 125), reason: cause.text)
+    }
+
     func failed(_ exit: ExitStatus, reason: String) -> Ending {
+        // Another attempt would end in the same way.
+        if case .wrongResult? = OutcomeReason.Cause(text: reason) {
+            return close(.failed, exit: exit, reason: reason)
+        }
         let isOutOfMemory = exit.wasOutOfMemory && reason.isEmpty
         let reason =
             isOutOfMemory

@@ -44,16 +44,7 @@ struct EarlierRounds {
         if lacksAttempt {
             return "the job's last attempt is unknown here, so what it wrote is missing"
         }
-        guard let outputs = requeue?.outputs else { return nil }
-        if spec.spansNodes {
-            return
-                "after a requeue, only the first node has what the job wrote; use a shared folder"
-        }
-        // Marks have content only if they hold files from the home.
-        guard
-            outputs.marks?.sizeBytes ?? 0 > 0
-                || outputs.remarks.contains(where: { [.strayFiles, .homeFiles].contains($0.cause) })
-        else { return nil }
-        return "after a requeue, the job has only what it wrote inside its folder; save there"
+        guard requeue != nil, spec.spansNodes else { return nil }
+        return "after a requeue, only the first node has what the job wrote; use a shared folder"
     }
 }

@@ -20,6 +20,8 @@ package struct ExecutionContext {
     package var canPause = true
     /// Whether the machine is shutting down.
     package var isPoweringOff = false
+    /// The rule that a test has broken on purpose.
+    package var mutation: NodeMutation?
 
     /// Describes the node at one instant.
     package init(

@@ -3,8 +3,8 @@ package import Model
 /// Lists the paths that an attempt deleted, left unchanged, or output without writing them.
 ///
 /// The marks are a separate tree, since older releases accept no new entry kind. Each marked path
-/// is an empty file below a folder for its kind of mark. The tree also holds, in
-/// `TreePath.taskHome`, the files of the task's home that are no outputs; only those have a size.
+/// is an empty file below a folder for its kind of mark. The releases 0.7.0 and 0.8.0 also stored
+/// files of the task's home in it, in `TreePath.taskHome`; only those have a size.
 package struct OutputMarks: Hashable, Sendable {
     /// The deleted input paths, topmost only.
     package var deleted: Set<TreePath> = []
@@ -29,9 +29,7 @@ package struct OutputMarks: Hashable, Sendable {
     /// The non-empty files of the task's home that the marks' tree holds.
     package private(set) var unnamed: [TreePath] = []
 
-    /// The most bytes of unnamed files that wait in a task's home without being a result.
-    package static let unnamedSizeBytesMax: UInt64 = 1 << 30
-    /// The cause of the API's remark on such files; the remark is derived, and never stored.
+    /// The cause of the API's remark on `unnamed` files; the remark is derived, and never stored.
     package static let unnamedCause = "home_waiting"
     /// The most paths that are marked as `rewritten`.
     package static let rewrittenMax = 10_000
@@ -80,10 +78,8 @@ package struct OutputMarks: Hashable, Sendable {
     }
 
     /// Stores the marks as a tree; equal marks give the same tree on every node.
-    package func write(into sink: some BlobSink, beside files: FileListing = FileListing()) throws
-        -> FileTree
-    {
-        var listing = files
+    package func write(into sink: some BlobSink) throws -> FileTree {
+        var listing = FileListing()
         let kinds = [
             (Self.deletedFolder, deleted), (Self.unchangedFolder, unchanged),
             (Self.carriedFolder, carried), (Self.rewrittenFolder, rewritten),

@@ -135,17 +135,3 @@ extension UInt8 {
     static var newline: UInt8 { 0x0A }
     static var backslash: UInt8 { 0x5C }
 }
-
-extension TreePath {
-    /// The folder in a task's inputs and outputs that stands for the submitter's home directory.
-    package static let taskHome = TreePath(unchecked: Array(TaskFiles.homeFolder.utf8))
-
-    /// The path for messages, which begins with `~` if it lies in `taskHome`.
-    package var shownFromHome: String {
-        guard Self.taskHome.contains(self) else { return description }
-        return "~" + String(decoding: bytes.dropFirst(Self.taskHome.bytes.count), as: UTF8.self)
-    }
-
-    /// Whether a path in `taskHome` has a name that begins with a dot, as settings and caches do.
-    package var isHiddenInHome: Bool { names.dropFirst().contains { $0.first == .dot } }
-}

@@ -50,7 +50,12 @@ final class EntryPlacer {
         case (.confirm, _): result.identicalCount += 1
         case (.backUpResult, _): try backUp(incoming)
         case (.saveBeside(let reason), _): try placeBeside(incoming, reason)
+        case (.withhold(let sparing), _):
+            finder.withheld[entry.path] = sparing
+            observer.note(.withheld(incoming.target.path, entry.path, sparing))
+            return
         case (_, nil): try placeAsNew(incoming)
+        case (.addUp, let local?): try addUp(facts.ends, of: incoming, to: local)
         case (_, let local?):
             if lineage.group != nil, facts.local.origin == .download, facts.work == .written {
                 try removeCopies(beside: incoming, ofSweepOf: local)
@@ -58,6 +63,7 @@ final class EntryPlacer {
             try action == .adopt
                 ? adopt(local, for: incoming)
                 : overwrite(local, facts, with: incoming, because: action.backupCause)
+            if incoming.endsLine, result.conflictCount == conflictCount { noteLines(of: incoming) }
         }
         guard !isPostponed else { return }
         round?.noteMerged(entry.path, incoming.content)
@@ -76,19 +82,28 @@ final class EntryPlacer {
         throws(FileTreeError) -> Bool
     {
         let claim = finder.history.claim(on: finder.standing(of: local))
-        guard claim.writes, finder.mayChangeKind(file, being: local) else { return false }
+        guard claim.writes, finder.mayChangeKind(file, being: local),
+            policy.sparing(entry.path) != .all
+        else { return false }
         let cause: BackupCause? =
             finder.provenance.hasChangedGit ? .git : backsUp ? .history : claim.backupCause
         return try remove(file, being: local, at: entry.path, because: cause)
     }
 
-    func report(_ reason: MergeConflict.Reason, _ file: LocalFile, savedAs other: [UInt8]) {
+    func report(
+        _ reason: MergeConflict.Reason, _ file: LocalFile, savedAs other: [UInt8],
+        as entry: TreeEntry
+    ) {
         result.conflictCount += 1
         records.unsynced?.add(other, in: file.folder.file)
         beside.note(file.name, savedAs: other, in: file.folder)
+        let isClash =
+            entry.kind == .file && reason == .changedLocally
+            && file.status.map { records.origins.wasDownloaded($0) } == true
         observer.conflict(
             MergeConflict(
-                path: file.path, savedAs: file.folder.localPath(of: other), reason: reason))
+                path: file.path, savedAs: file.folder.localPath(of: other), reason: reason,
+                clash: isClash ? entry.path : nil))
     }
 
     // MARK: Actions
@@ -100,6 +115,45 @@ final class EntryPlacer {
             incoming.temporary, at: destination.backup(of: incoming.new.entry.path))
         records.unsynced?.add(backup.name, in: backup.folder.file)
         observer.note(.outdated(incoming.target.path, keptIn: folder))
+    }
+
+    /// Adds the lines that the task has appended to those that other results have brought.
+    private func addUp(_ ends: AppendedEnds?, of incoming: IncomingEntry, to local: FileStatus)
+        throws(FileTreeError)
+    {
+        var entry = incoming.new.entry
+        guard let ends,
+            let place = records.appends.place(
+                of: ends, at: entry.path, by: finder.provenance.writer,
+                mayHaveCome: records.origins.mayHaveLines(of: lineage, at: entry.path))
+        else { return result.identicalCount += 1 }
+        entry.modifiedNanoseconds = max(entry.modifiedNanoseconds, local.modifiedNanoseconds)
+        var sum = IncomingEntry(
+            new: try NewEntry(entry, in: incoming.new.folder, named: .temporary()),
+            name: incoming.name, access: incoming.access, hasher: nil, obstacle: incoming.obstacle,
+            treeNanoseconds: incoming.treeNanoseconds)
+        try incoming.temporary.read(sizeBytes: ends.sentSizeBytes) {
+            (bytes) throws(FileTreeError) in
+            try sum.write(bytes)
+        }
+        try sum.write(ends.local[..<place] + ends.incoming + ends.local[place...])
+        try sum.new.endContent(for: sum.name)
+        try complete(sum)
+        if let obstacle = try replace(incoming.target, being: local, by: sum) {
+            return try placeBeside(incoming, obstacle)
+        }
+        guard let status = incoming.target.status else { return }
+        records.origins.recordSum(status, of: local, and: lineage, at: entry.path)
+    }
+
+    /// Notes that a text of the task has replaced a local one, so that later downloads do not add its end again.
+    private func noteLines(of incoming: IncomingEntry) {
+        let path = incoming.new.entry.path
+        guard finder.provenance.isFinal, finder.isResult(incoming.new.entry) else { return }
+        records.origins.recordLines(of: lineage, at: path)
+        guard lineage.group != nil else { return }
+        records.appends.noteFirst(
+            at: path, by: finder.provenance.writer, sizeBytes: incoming.new.sizeBytes)
     }
 
     /// Removes the other members' versions that came with a local file, which a new sweep replaces.
@@ -187,17 +241,14 @@ final class EntryPlacer {
         _ local: FileStatus, _ facts: EntryFacts, with incoming: IncomingEntry,
         because cause: BackupCause?
     ) throws(FileTreeError) {
-        let (new, stale, isUnsent) = (incoming.new, facts.staleCompanions, facts.isUnsent)
+        let (stale, isUnseen) = (facts.staleCompanions, facts.isUnseen && !facts.local.isForced)
         try complete(incoming)
         if let obstacle = try replace(
             incoming.target, being: local, by: incoming, because: cause, along: stale)
         {
             return try renameBeside(incoming, obstacle)
         }
-        if isUnsent, !facts.local.hasChanged, facts.local.origin != .ancestor {
-            records.comparison?.noteUnsent(
-                new.entry.path, new.folder.file.openFile(FileName(incoming.name)))
-        }
+        if isUnseen { records.comparison?.noteUnsent(incoming.new.entry.path) }
         updateCache(incoming)
     }
 
@@ -252,7 +303,7 @@ final class EntryPlacer {
             guard let status = new.folder.file.status(of: FileName(other)) else { break }
             if try new.isIdentical(to: FileName(other), status: status) {
                 finder.noteWritten(status)
-                return report(reason, incoming.target, savedAs: other)
+                return report(reason, incoming.target, savedAs: other, as: new.entry)
             }
             if origins.wasDownloaded(status, by: lineage.author),
                 finder.standing(of: status).origin == .thisAttempt
@@ -264,7 +315,7 @@ final class EntryPlacer {
         if let earlier,
             try replace(earlier.file, being: earlier.status, by: incoming) == nil
         {
-            return report(reason, incoming.target, savedAs: earlier.file.name)
+            return report(reason, incoming.target, savedAs: earlier.file.name, as: new.entry)
         }
         try renameBeside(incoming, reason)
     }
@@ -279,7 +330,7 @@ final class EntryPlacer {
             guard other.status == nil, try rename(incoming, to: other, replacing: nil) else {
                 continue
             }
-            return report(reason, incoming.target, savedAs: name)
+            return report(reason, incoming.target, savedAs: name, as: new.entry)
         }
         throw BesideNames.exhaustion(beside: incoming.name, in: new.folder)
     }
@@ -332,6 +383,6 @@ final class EntryPlacer {
         var author = finder.isResult(entry) ? lineage : Lineage(author: FileOrigins.uploadAuthor)
         if finder.isCarried(entry) { author.author = author.task }
         if !finder.isResult(entry) { author.group = lineage.task }
-        records.origins.recordDownload(status, by: author)
+        records.origins.recordDownload(status, by: author, isFinal: finder.provenance.isFinal)
     }
 }

@@ -151,7 +151,8 @@ package struct FileAppender {
             options.records.journal.record(
                 change, leaving: after, round: options.round?.mark(for: entry))
         }
-        options.records.origins.recordDownload(after, by: options.provenance.lineage)
+        options.records.origins.recordDownload(
+            after, by: options.provenance.lineage, isFinal: false)
         if let failure { throw failure }
         return after
     }

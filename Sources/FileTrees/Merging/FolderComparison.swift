@@ -20,12 +20,13 @@ package final class FolderComparison {
         package var leftovers: [TreePath] = []
         /// Local files from the task that this one resumes with `--checkpoint .`, which its results lack.
         package var unresumed: [TreePath] = []
+
+        /// No differences.
+        package init() {}
     }
 
     /// The most entries examined in the search for files left by older downloads.
     private static let searchedCountMax = 200_000
-    /// The magic numbers of ELF files and `ar` archives.
-    private static let compiledMarks = ["\u{7F}ELF", "!<ar"].map { Array($0.utf8) }
 
     private let folder: String
     private let origins: FileOrigins
@@ -53,6 +54,8 @@ package final class FolderComparison {
     private var findings = Findings()
     /// What the folder has exchanged with the task, if that has `--sync`.
     package var synced: SyncedTree?
+    /// The folder that gets `.magpie/replaced`, and this folder's path below it; by default this folder.
+    package var backups: (folder: String, names: [String])?
 
     /// Creates a comparison of a local folder with the results of one run.
     ///
@@ -127,11 +130,8 @@ package final class FolderComparison {
     }
 
     /// Records that an output replaced a local file that was not among the task's inputs.
-    ///
-    /// Compiled code is skipped, since a build does not depend on its old output.
-    func noteUnsent(_ path: TreePath, _ file: Descriptor?) {
-        guard isWhole, !path.isBytecode, !Self.compiledMarks.contains(file?.read(count: 4) ?? [])
-        else { return }
+    func noteUnsent(_ path: TreePath) {
+        guard isWhole else { return }
         var top = path
         while !sentFolders.contains(top.parent) { top = top.parent }
         unsent.insert(top)
@@ -176,7 +176,7 @@ package final class FolderComparison {
                 !writers.hold(LocalFile(path.name, in: parent)),
                 let place = try journal.remove(
                     LocalFile(path.name, in: parent), being: status,
-                    to: .init(folder: folder, names: path.names), because: .history
+                    to: backupPlace(of: path), because: .history
                 ).backup?.folder
             else { return [path] }
             (findings.place, movedFiles[status.inode]) = (place, status)
@@ -194,6 +194,11 @@ package final class FolderComparison {
         }
         guard isGone else { return staying }
         return journal.removeFolder(LocalFile(path.name, in: parent)) ? [] : [path]
+    }
+
+    private func backupPlace(of path: TreePath) -> ReplacedFiles.Place {
+        let above = backups?.names.map { ArraySlice($0.utf8) } ?? []
+        return ReplacedFiles.Place(folder: backups?.folder ?? folder, names: above + path.names)
     }
 
     /// Whether a path must be kept because it lies in a `.git` that was not downloaded.

@@ -31,6 +31,11 @@ struct IncomingEntry {
     /// The file's content, unless it is larger than `checkedSizeBytesMax`.
     private(set) var bytes: [UInt8]? = []
 
+    /// Whether the content ends with a newline.
+    private(set) var endsLine = false
+
+    /// The magic numbers of ELF files and `ar` archives.
+    private static let compiledMarks = ["\u{7F}ELF", "!<ar"].map { Array($0.utf8) }
     /// The size of the largest file that `undo` knows by its content.
     private static let checkedSizeBytesMax = 4 << 20
 
@@ -41,6 +46,14 @@ struct IncomingEntry {
         hasher?.update(Array(piece))
         if new.sizeBytes > Self.checkedSizeBytesMax { bytes = nil }
         bytes?.append(contentsOf: piece)
+        if let last = piece.last { endsLine = last == .newline }
+    }
+
+    /// Whether the entry is a program, a library, an object file or bytecode.
+    var isCompiled: Bool {
+        let file = new.isUnwritten ? target : temporary
+        let start = file.folder.file.openFile(FileName(file.name))?.read(count: 4)
+        return new.entry.path.isBytecode || Self.compiledMarks.contains(start ?? [])
     }
 
     /// The local file that has, or will get, the entry's name.

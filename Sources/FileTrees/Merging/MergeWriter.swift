@@ -175,7 +175,7 @@ final class MergeWriter {
         }
         for other in placer.beside.candidates(for: name, in: parent) {
             guard let created = try create(other) else { continue }
-            placer.report(obstacle, LocalFile(name, in: parent), savedAs: other)
+            placer.report(obstacle, LocalFile(name, in: parent), savedAs: other, as: entry)
             options.round?.noteMerged(entry.path, as: other)
             return created
         }

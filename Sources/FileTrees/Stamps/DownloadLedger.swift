@@ -16,6 +16,8 @@ final class DownloadLedger {
         case attempt
         /// The file's fingerprint before a download replaced it and was taken back.
         case formerSelf
+        /// 1 if the file is from a task that had not ended.
+        case unfinished
     }
 
     private let folder: String?
@@ -58,6 +60,12 @@ final class DownloadLedger {
     func add(_ detail: Detail, _ value: UInt64, for status: FileStatus) {
         add(status.fingerprint ^ detail.rawValue, value, to: Self.shard(of: status))
     }
+
+    /// Whether a key was added by `add(mark:)`.
+    func has(mark key: UInt64) -> Bool { value(of: key, in: key % Self.shardCount) != nil }
+
+    /// Adds a key that is saved, and forgotten, with the records of files.
+    func add(mark key: UInt64) { add(key, 0, to: key % Self.shardCount) }
 
     func checksum(of extent: Extent) -> UInt64? {
         value(of: Self.key(of: extent), in: Self.shard(of: extent))

@@ -23,6 +23,9 @@ package final class FileOrigins {
     /// Any task's result may replace such a file; in the home or under `--apart`, only that task's.
     static let uploadAuthor = "unchanged upload"
 
+    /// The placeholder for the author of a file to which several tasks or members have appended.
+    private static let sumAuthor = "several appends"
+
     /// How often a sent file may be replaced and put back, and still count as sent.
     private static let returnCountMax = 16
 
@@ -189,7 +192,7 @@ package final class FileOrigins {
     /// Whether the file is unchanged since it was sent or downloaded.
     func isKnown(_ status: FileStatus) -> Bool { wasDownloaded(status) || wasSent(status) }
 
-    func recordDownload(_ status: FileStatus, by lineage: Lineage) {
+    func recordDownload(_ status: FileStatus, by lineage: Lineage, isFinal: Bool = true) {
         // Skip a file whose mtime equals its ctime: an edit in that tick would go unnoticed.
         guard status.kind == .link || status.modifiedNanoseconds != status.changedNanoseconds
         else { return }
@@ -197,9 +200,48 @@ package final class FileOrigins {
         if lineage.task != lineage.author {
             ledger.add(.group, Self.hash(lineage.task), for: status)
         }
+        if !isFinal || ledger.value(of: .unfinished, for: status) == 1 {
+            ledger.add(.unfinished, isFinal ? 0 : 1, for: status)
+        }
         if let number = lineage.attempt, number != attempt(of: status) {
             ledger.add(.attempt, UInt64(clamping: number), for: status)
         }
+    }
+
+    /// Whether a download wrote the file, from a task that had ended.
+    func isFinal(_ status: FileStatus) -> Bool {
+        wasDownloaded(status) && ledger.value(of: .unfinished, for: status) != 1
+    }
+
+    /// Records that a local file has got what a task, and the steps before it, have appended at `path`.
+    func recordLines(of lineage: Lineage, at path: TreePath) {
+        for author in lineage.appenders { ledger.add(mark: Self.mark(Self.hash(author), path)) }
+    }
+
+    /// Whether an earlier download may have brought what a task has appended at `path`.
+    func mayHaveLines(of lineage: Lineage, at path: TreePath) -> Bool {
+        (lineage.appenders + [lineage.task]).contains {
+            ledger.has(mark: Self.mark(Self.hash($0), path))
+        }
+    }
+
+    /// Records a file that has the lines of `earlier` and those of a task; neither author may replace it.
+    func recordSum(
+        _ status: FileStatus, of earlier: FileStatus, and lineage: Lineage, at path: TreePath
+    ) {
+        if let author = ledger.author(of: earlier) { ledger.add(mark: Self.mark(author, path)) }
+        recordLines(of: lineage, at: path)
+        guard wasDownloaded(status) else { return }
+        for (detail, value) in [
+            (DownloadLedger.Detail.group, Self.hash(Self.sumAuthor)), (.attempt, 1),
+        ] {
+            ledger.add(detail, value, for: status)
+        }
+        ledger.add(status, author: Self.hash(Self.sumAuthor))
+    }
+
+    private static func mark(_ author: UInt64, _ path: TreePath) -> UInt64 {
+        FileStatus.mixed(author) ^ path.stableHash
     }
 
     /// Gives a file that was put back, or touched, the records that it had before.
@@ -207,7 +249,7 @@ package final class FileOrigins {
         guard former != status else { return }
         ledger.add(.formerSelf, former.fingerprint, for: status)
         if let author = ledger.author(of: former) { ledger.add(status, author: author) }
-        for detail in [DownloadLedger.Detail.group, .attempt] {
+        for detail in [DownloadLedger.Detail.group, .attempt, .unfinished] {
             if let value = ledger.value(of: detail, for: former) {
                 ledger.add(detail, value, for: status)
             }

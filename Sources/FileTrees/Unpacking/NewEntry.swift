@@ -65,7 +65,8 @@ final class NewEntry {
         try append(bytes, for: target)
     }
 
-    private func writeMatched(for target: [UInt8]? = nil) throws(FileTreeError) {
+    /// Writes what has so far only been compared with the existing file.
+    func writeMatched(for target: [UInt8]? = nil) throws(FileTreeError) {
         guard let matching = matching.take() else { return }
         sizeBytes = 0
         guard

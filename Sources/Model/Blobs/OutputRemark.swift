@@ -1,4 +1,4 @@
-/// A warning that an attempt's results differ from a local run's; the exit code is unaffected.
+/// A way in which an attempt's results differ from a local run's; some of them fail the task.
 package struct OutputRemark: Hashable, Sendable {
     /// The kinds of remark; the raw values are part of the API.
     package enum Cause: String, Hashable, Sendable, CaseIterable {
@@ -6,7 +6,13 @@ package struct OutputRemark: Hashable, Sendable {
         case memoryKill = "memory_kill"
         /// A leftover background process was killed while it was still computing or writing a file.
         case killedWriter = "killed_writer"
-        /// There are new files outside `/work`.
+        /// There are new files outside `/work`, the home and the named paths; they are among the outputs.
+        case outsideFiles = "outside_files"
+        /// A pattern of `--download` matches nothing, so all changed files are among the outputs.
+        case unmatched
+        /// The task made a Git commit, and its `.git` does not come back.
+        case commit
+        /// New files in an installed folder were discarded.
         case strayFiles = "stray_files"
         /// No new or changed file matches `--download`.
         case noResult = "no_result"
@@ -16,9 +22,9 @@ package struct OutputRemark: Hashable, Sendable {
         case missingLocale = "missing_locale"
         /// The kernel refused to start a process or thread, because of the task's limit.
         case processLimit = "process_limit"
-        /// A project's task left new files in its home folder, outside any `--home-path`.
+        /// A release before 0.9.0 has discarded new files in a task's home.
         case homeFiles = "home_files"
-        /// A project's task left new files in dot folders of its home folder, such as `.config`.
+        /// A release before 0.9.0 has discarded new files in dot folders of a task's home.
         case homeSettings = "home_settings"
         /// The task created, changed or deleted files in a data set.
         case dataChanges = "data_changes"
@@ -29,11 +35,19 @@ package struct OutputRemark: Hashable, Sendable {
         /// The node could not note what the task looked for in its home.
         case unobserved
 
+        /// Whether a task that has exited with 0 fails for this.
+        package var failsTask: Bool {
+            [.memoryKill, .killedWriter, .outsideFiles, .unmatched, .commit].contains(self)
+        }
+
         /// The cause's stored one-letter code.
         var letter: Character {
             switch self {
             case .memoryKill: "m"
             case .killedWriter: "k"
+            case .outsideFiles: "w"
+            case .unmatched: "a"
+            case .commit: "g"
             case .strayFiles: "s"
             case .noResult: "n"
             case .deletedInputs: "d"
@@ -66,17 +80,6 @@ package struct OutputRemark: Hashable, Sendable {
         return "'..." + String(decoding: end, as: UTF8.self)
     }
 
-    /// The value of `--home-path` that keeps the detail's file, or its folder if it has several.
-    private var homePath: String {
-        let path = detail.dropFirst().prefix { $0 != "'" }
-        guard path.hasPrefix("~/"), detail.count(where: { $0 == "'" }) == 2 else { return "PATH" }
-        let names = path.dropFirst(2).split(separator: "/")
-        let isAlone = detail.last == "'" || names.count < (names.first == ".config" ? 3 : 2)
-        let rest = names.dropLast(isAlone ? 0 : 1).joined(separator: "/")
-        return rest.allSatisfy { $0.isLetter || $0.isNumber || "/._-".contains($0) }
-            ? "~/\(rest)" : "~/'\(rest)'"
-    }
-
     /// What has happened and what to do, as a whole clause.
     package var message: String {
         let paths = detail.isEmpty ? "" : ": \(detail)"
@@ -84,16 +87,23 @@ package struct OutputRemark: Hashable, Sendable {
         case .memoryKill:
             "a process was killed for lack of memory, so results may be incomplete; raise --memory"
         case .killedWriter where detail.isEmpty:
-            "a background process was killed before it had finished; let the program wait for it"
+            "a background process was killed before it had finished; let the program wait for it, or end it"
         case .killedWriter:
             "a background process was killed while it wrote a file\(paths); let the program wait "
                 + "for it"
+        case .outsideFiles:
+            "it wrote files where nothing comes back\(paths); in a project, name their folder in "
+                + "the command; elsewhere, write them below the working folder"
+        case .unmatched:
+            "--download matches no file\(paths); all new and changed files are kept for 'client cp'"
+        case .commit:
+            "it made a Git commit, and only its files come back; commit them on your machine"
         case .strayFiles:
             "new files outside the folder that is sent were discarded\(paths); write results inside it"
         case .homeFiles, .homeSettings:
-            "new files in the home were discarded\(paths); to get them next time, add: --home-path \(homePath)"
+            "new files in the home were discarded\(paths)"
         case .installs:
-            "what the task installed was discarded\(paths); install it at home, without 'client run'"
+            "what the task installed was discarded\(paths); install it on your machine, without 'client run'"
         case .dataChanges:
             "changes to a data set were discarded\(paths); write results elsewhere, or store a new "
                 + "version with 'client data put'"

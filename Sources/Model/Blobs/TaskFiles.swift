@@ -20,6 +20,8 @@ package struct TaskFiles: Hashable, Sendable {
     package static let directory = "/work"
     /// The folder in `/work` that is mounted as the task's home, so files there can be outputs.
     package static let homeFolder = ".magpie-home"
+    /// The folder among the outputs that stands for `/`, with what was written outside `/work` and the home.
+    package static let outsideFolder = ".magpie-root"
     /// The most download patterns of one task.
     package static let downloadsMax = 1_024
     /// The longest pattern or program name.

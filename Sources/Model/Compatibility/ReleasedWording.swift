@@ -14,6 +14,7 @@ extension OutcomeReason.Cause {
         case .imageMissing(let image, let detail): "the image \(image) can't be had: \(detail)"
         case .volumeMissing(let detail): "left to other nodes: \(detail)"
         case .memberCanceled(let detail): "canceled while it waited: \(detail)"
+        case .wrongResult(let detail): "its program exited with 0, but \(detail)"
         case .preempted(let task, let count, let note):
             "\(Self.preemption)\(task)\(count > 1 ? " (\(count) preemptions so far)" : "")\(note)"
         case .requeued(let restarts, let note): "\(Self.requeue)\(restarts)\(note)"
@@ -34,7 +35,9 @@ extension OutcomeReason.Cause {
     private static func withDetail(_ text: String) -> Self? {
         let digest = String(text.split(separator: " ", maxSplits: 3).dropFirst(2).first ?? "")
         let image = { Self.imageMissing(digest: digest, $0) }
-        for make in [timedOut, outOfMemory, inputsMissing, volumeMissing, memberCanceled, image] {
+        for make in [
+            timedOut, outOfMemory, inputsMissing, volumeMissing, memberCanceled, wrongResult, image,
+        ] {
             let start = make("").text
             if text.hasPrefix(start) { return make(String(text.dropFirst(start.count))) }
         }

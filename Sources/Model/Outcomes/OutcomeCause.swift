@@ -13,6 +13,8 @@ extension OutcomeReason {
         case volumeMissing(String)
         /// A member of an array was canceled alone, before it started.
         case memberCanceled(String)
+        /// The program exited with 0, but its results are not those of a local run.
+        case wrongResult(String)
         /// Another task or array preempted the program; `count` is the preemptions so far.
         case preempted(for: TaskID, count: UInt32, note: String = "")
         /// A Slurm job has requeued itself; `restarts` counts those within a container too.

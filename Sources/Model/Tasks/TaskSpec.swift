@@ -49,6 +49,12 @@ package struct TaskSpec: Hashable, Sendable {
     package var livesAtHome = false
     /// The paths below `localHome` that travel with the task, in `TaskFiles.homeFolder`.
     package var homePaths: [String] = []
+    /// The absolute paths outside the project and the home whose files are results, in
+    /// `TaskFiles.outsideFolder`; one that ends with a slash is a folder from the start.
+    package var outsidePaths: [String] = []
+    /// Whether the task fails if its results cannot be those of a local run; false for the tasks
+    /// and schedules that a release before 0.9.0 has accepted.
+    package var isStrict = false
     /// The submitter's `HOME`, if that is a link to `localHome`.
     package var homeLink: String?
     /// The folders below `localHome` in which the node notes what the task looks for; `.` is the home.
@@ -223,6 +229,8 @@ package struct TaskSpec: Hashable, Sendable {
         .optional(150, \.askedArchitecture, .codable),
         .optional(151, \.programArchitecture, .codable),
         .optional(152, \.architecture, .codable),
+        .flag(153, \.isStrict),
+        .list(154, \.outsidePaths, of: .text(max: TaskFiles.pathSizeBytesMax), max: homePathsMax),
     ]
 
     /// The default for how long the cluster waits for a paused attempt.
@@ -234,7 +242,7 @@ package struct TaskSpec: Hashable, Sendable {
     package static let submitterSizeBytesMax = 256
     /// How many `localPaths` a task may have.
     package static let localPathsMax = 4
-    /// How many `homePaths` a task may have.
+    /// How many `homePaths`, and how many `outsidePaths`, a task may have.
     package static let homePathsMax = 256
     /// How many `watchedFolders` a task may have.
     package static let watchedFoldersMax = 32
@@ -246,6 +254,14 @@ package struct TaskSpec: Hashable, Sendable {
     package static let priorities: ClosedRange<Int32> = -1_000...1_000
 
     private static let text = FieldFormat.text(max: textSizeBytesMax)
+
+    /// Whether a task without `/work` starts in `/`, so that its new files there are its outputs.
+    package var returnsNewFiles: Bool {
+        isStrict && files == nil && rootfs == .host && workingDirectory == nil
+    }
+
+    /// Whether the task's attempts can have output files.
+    package var mayHaveOutputs: Bool { files != nil || returnsNewFiles }
 
     /// Whether the user set a limit on memory, CPU or processes.
     ///

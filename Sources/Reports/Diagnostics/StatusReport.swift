@@ -107,7 +107,8 @@ package enum StatusReport {
             reason: isOvertaken
                 ? "its node was lost before it reported an exit" : row.reason.message,
             start: row.reason.start, preemptedFor: row.reason.preempted?.task,
-            outputs: record.spec.files == nil ? AttemptOutputs() : row.outputs,
+            outputs: record.spec.files != nil || row.outputs.files != nil
+                ? row.outputs : AttemptOutputs(),
             gpus: row.reason.gpus,
             folder: record.keptFolders[row.token].map {
                 KeptFolderStatus(

@@ -48,14 +48,19 @@ extension BundleWriter {
 
     private func homeMounts(_ home: TaskHome, _ paths: ContainerPaths) -> [OCIConfiguration.Mount] {
         let options = ["bind", "rw", "rprivate", "nosuid", "nodev"]
-        var mounts: [OCIConfiguration.Mount] = []
+        var mounts = home.outside.enumerated().map {
+            mount(Files.path($1), "bind", paths.outsidePin($0), options)
+        }
+        var masked = home.outside.isEmpty ? [] : [TaskFiles.outsideFolder]
         if home.isInWork, let folder = home.folder {
-            // Mask `/work/.magpie-home`, since the user's local project has no such folder.
-            let inside = "\(TaskFiles.directory)/\(TaskFiles.homeFolder)"
-            mounts = [
-                mount(Files.path(folder), "bind", paths.homePin, options),
-                mount(inside, "tmpfs", "tmpfs", ["ro", "nosuid", "nodev", "mode=755", "size=4k"]),
-            ]
+            mounts.append(mount(Files.path(folder), "bind", paths.homePin, options))
+            masked.append(TaskFiles.homeFolder)
+        }
+        // The user's own project has no such folders.
+        mounts += masked.map {
+            mount(
+                "\(TaskFiles.directory)/\($0)", "tmpfs", "tmpfs",
+                ["ro", "nosuid", "nodev", "mode=755", "size=4k"])
         }
         if let cache = home.cache {
             mounts.append(mount(Files.path(cache.target), "bind", paths.cachePin, options))

@@ -76,7 +76,7 @@ struct CheckpointFolder: Sendable {
         }
     }
 
-    /// A view of all of `/work`, as live sync has it; `nil` without `--checkpoint-outputs`.
+    /// A view of all of `/work`, as live sync has it; `nil` without `checkpointsOutputs`.
     var outputsPart: CheckpointFolder? {
         guard hasOutputs else { return nil }
         var part = self

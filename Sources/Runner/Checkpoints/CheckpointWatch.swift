@@ -47,7 +47,7 @@ final class CheckpointWatch: @unchecked Sendable {
     private let journal: FolderJournal?
     /// Watches the folder in place of `activity` if the task uses live sync; otherwise `nil`.
     private let liveSync: LiveSyncWatch?
-    /// Watches and packs the job's other outputs; `nil` without `--checkpoint-outputs`.
+    /// Watches and packs the job's other outputs; `nil` without `checkpointsOutputs`.
     private let outputs: (watch: OutputsWatch, packer: OutputsPacker)?
     private let isEnded = Atomic(false)
     private let queue = DispatchQueue(label: "magpie.checkpoint")

@@ -2,7 +2,7 @@ import FileTrees
 import Glibc
 import Model
 
-/// Adds a job's other outputs to its checkpoint, for `--checkpoint-outputs`; it never fails the checkpoint.
+/// Adds a job's other outputs to its checkpoint; it never fails the checkpoint.
 ///
 /// A log is taken as it is, and any other file that may be half-written keeps its last version.
 struct OutputsPacker: Sendable {

@@ -1,4 +1,3 @@
-import FileTrees
 import Model
 
 /// Reads the results of an ended chunk's members out of its log.
@@ -18,19 +17,6 @@ struct ChunkResults {
 
     /// How many members of an ended chunk have failed for lack of memory; blocks the thread.
     func outOfMemoryCount() -> Int { endOfLog()?.ends.count { $0?.cause == .outOfMemory } ?? 0 }
-
-    /// Lists the output files that one array member of a chunk wrote and another overwrote (blocking).
-    func overwrittenFiles(among outputs: FileTree?, in blobs: BlobStore) -> String? {
-        guard let outputs, let log = endOfLog(), !log.overwritten.isEmpty else { return nil }
-        let overwritten = Set(log.overwritten)
-        var files = PathTally()
-        if let reader = try? blobs.reader(of: outputs.digest) {
-            try? TreeManifest(root: outputs.digest, from: reader).forEachEntry(from: reader) {
-                if overwritten.contains($0.path.bytes) { files.add($0.path) }
-            }
-        }
-        return files.text
-    }
 
     /// Parses the end of a container's log, if the container ran several array members.
     private func endOfLog() -> ChunkLog? {

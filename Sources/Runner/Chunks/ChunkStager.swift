@@ -31,7 +31,8 @@ struct ChunkStager: Sendable {
         let program = try usableProgram(for: plan)
         let file = MemberFile(
             chunk: chunk, stopSignal: paths.stopSignal(chosen: plan.spec.options.stopSignal),
-            grace: plan.spec.grace, workFolder: plan.work == nil ? nil : TaskFiles.directory,
+            grace: plan.spec.grace,
+            workFolder: plan.spec.files?.downloads.isEmpty == false ? TaskFiles.directory : nil,
             downloads: plan.spec.files?.downloads ?? [],
             hasIndexArgument: plan.spec.hasIndexArgument, template: MemberTemplate(plan.spec))
         try file.write(to: paths.memberFile) { try members(of: chunk, $0) }

@@ -100,6 +100,7 @@ struct ContainerMaker {
         }
         do {
             try LayerFiles(plan, paths).write()
+            try LayerResults.record(plan, paths)
         } catch {
             // The files written here depend on the image, so blame the task.
             throw ContainerFailure("\(error)")

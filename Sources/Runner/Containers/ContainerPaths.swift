@@ -56,6 +56,12 @@ struct ContainerPaths: Sendable {
     var softwareLayers: String { "\(layer)/software" }
     /// The paths at which the launcher bind-mounts the task's home and its persistent cache.
     var homePin: String { "\(bundle)/home" }
+    /// Where the launcher mounts one of `TaskHome.outside`.
+    func outsidePin(_ index: Int) -> String { "\(bundle)/outside-\(index)" }
+    /// The record of `LayerResults`.
+    var layerResultsFile: String { "\(bundle)/layer-results" }
+    /// Exists if the task fails when a pattern of `--download` matches nothing.
+    var patternsMark: String { "\(bundle)/needs-matches" }
     var cachePin: String { "\(bundle)/cache" }
     /// Where the launcher bind-mounts `/work`; absent for a container without `/work`.
     var workPin: String { "\(bundle)/work" }

@@ -43,7 +43,7 @@ struct ContainerPlanner {
         if let spec = plan.specWithFiles(of: wanted) {
             plan = try plan.mountingWork(paths.work, for: spec)
         }
-        if let locale = LocaleFallback.apply(to: &plan) {
+        if let locale = try LocaleFallback.apply(to: &plan) {
             try Files.write(text: locale, to: paths.missingLocaleFile)
         }
         try bundles.checkSettings(plan)

@@ -25,7 +25,8 @@ struct DiskCleaner {
         func free() -> UInt64 { watch.diskSpace?.free[keyPath: victim.measure] ?? .max }
         // Add the sizes up, since a file system may report freed space only later.
         var expected = free()
-        for folder in ["\(paths.layer)/upper", paths.softwareLayers] {
+        let scratch = hasSucceeded ? LayerResults(of: paths)?.scratch : nil
+        for folder in (scratch ?? ["\(paths.layer)/upper"]) + [paths.softwareLayers] {
             expected &+= DiskSurvey.use(of: folder)[keyPath: victim.measure]
             Files.remove(folder)
         }

@@ -72,11 +72,24 @@ struct LayerFiles {
         let top = Files.path(plan.home.project ?? work.target)
         for local in plan.spec.localPaths { link(local, to: top, in: &tree) }
         linkBelowHome(in: &tree)
+        makeOutsideFolders(in: tree)
         guard let cache = plan.home.cache else { return }
         // Create the parents of folders mounted inside the cache, or root would own them.
         for folder in plan.software.folders where folder.target.starts(with: cache.target) {
             HomeCaches.makeFolders(
                 folder.target.dropFirst(cache.target.count), in: cache.source, for: user)
+        }
+    }
+
+    /// Creates the folders that `TaskSpec.outsidePaths` lie in, for the task's user to write in.
+    private func makeOutsideFolders(in tree: RootTree) {
+        for path in plan.spec.outsidePaths {
+            guard let place = tree.resolve(path)?.dropLast(path.hasSuffix("/") ? 0 : 1),
+                !place.isEmpty, isFree(place, tree), case let inside = Files.path(place),
+                lower.entry(inside) == nil || Files.names(in: plan.lower + inside).isEmpty,
+                let folder = try? makeDirectory(inside)
+            else { continue }
+            _ = lchown(folder, plan.account.user.user, plan.account.user.group)
         }
     }
 
@@ -119,9 +132,7 @@ struct LayerFiles {
     /// Whether a resolved path is in the writable layer rather than under a mount.
     private func isFree(_ place: ArraySlice<String>, _ tree: RootTree) -> Bool {
         !["proc", "sys", "dev"].contains(place.first)
-            && tree.holder(of: Array(place)).map {
-                plan.home.isInWork && $0.target == plan.home.folder
-            } != false
+            && tree.holder(of: Array(place)).map(plan.home.isBackedByWork) != false
     }
 
     private var files: [(name: String, content: [UInt8]?)] {

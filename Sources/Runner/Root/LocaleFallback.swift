@@ -10,14 +10,28 @@ enum LocaleFallback {
     private static let archiveStartSizeBytes = 256 << 10
 
     /// Replaces missing locales in the plan's environment; returns the first missing one.
-    static func apply(to plan: inout ContainerPlan) -> String? {
+    ///
+    /// - Throws: If one of them would decide how the task sorts, or reads characters or numbers.
+    static func apply(to plan: inout ContainerPlan) throws(ContainerFailure) -> String? {
         var missing: [String] = []
+        let environment = plan.spec.environment
+        let deciding = ["LC_COLLATE", "LC_CTYPE", "LC_NUMERIC"].compactMap { category in
+            ["LC_ALL", category, "LANG"].lazy.compactMap { name in
+                environment.last { $0.hasPrefix("\(name)=") }
+            }.first
+        }
         for setting in plan.spec.localVariables {
             let parts = setting.split(separator: "=", maxSplits: 1).map(String.init)
             guard parts.count == 2, parts[0] == "LANG" || parts[0].hasPrefix("LC_"),
                 let index = plan.spec.environment.lastIndex(of: setting),
                 !has(parts[1], in: plan.tree)
             else { continue }
+            guard !plan.spec.isStrict || !deciding.contains(setting) else {
+                throw ContainerFailure(
+                    code: 125,
+                    message: "the node lacks your locale \(parts[1]), and would sort and format "
+                        + "differently; generate it on the nodes, or add: --env LC_ALL=\(fallback)")
+            }
             plan.spec.environment[index] = "\(parts[0])=\(fallback)"
             missing.append(parts[1])
         }

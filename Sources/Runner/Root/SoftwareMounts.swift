@@ -78,9 +78,9 @@ struct SoftwareMounts {
         home: TaskHome
     ) throws(RunnerError) {
         for link in inRoot {
-            guard let mount = tree.holder(of: link.path),
-                !(home.isInWork && mount.target == home.folder)
-            else { continue }
+            guard let mount = tree.holder(of: link.path), !home.isBackedByWork(mount) else {
+                continue
+            }
             throw RunnerError(
                 "the \(mount.source == nil ? "tmpfs" : "volume") at \(Files.path(mount.target)) "
                     + "would hide the link at \(Files.path(link.path)) that the environment "
@@ -247,12 +247,15 @@ extension ContainerPlan {
             let layer = "\(paths.softwareLayers)/\(own)"
             arguments += ["--inputs", joined(stack.layers), "\(layer)/upper", "\(layer)/work", pin]
         }
+        let source = "\(Files.realPath(paths.bundle))/\(Files.components(paths.workPin).last ?? "")"
+        for (index, place) in home.outside.enumerated() {
+            let inside = Files.path([TaskFiles.outsideFolder] + place)
+            arguments += ["--pin", source + inside, paths.outsidePin(index)]
+        }
         if layers.isEmpty, !observing.isEmpty {
             let upper = "\(Files.realPath(folder.root))/\(TaskFiles.homeFolder)"
             arguments += ["--home", upper, Files.realPath(folder.homeOverlayWork), paths.homePin]
         } else if home.isInWork {
-            let source =
-                "\(Files.realPath(paths.bundle))/\(Files.components(paths.workPin).last ?? "")"
             arguments += ["--pin", "\(source)/\(TaskFiles.homeFolder)", paths.homePin]
         }
         if let cache = home.cache { arguments += ["--pin", cache.source, paths.cachePin] }

@@ -18,6 +18,9 @@ struct TaskHome {
     /// Whether the home `folder` is backed by `TaskFiles.homeFolder` in `/work`, so that files in
     /// the home can be outputs.
     private(set) var isInWork = false
+    /// The folders around `TaskSpec.outsidePaths` and the parents' such results that are backed by
+    /// `TaskFiles.outsideFolder` in `/work`.
+    private(set) var outside: [[String]] = []
     /// The cache that persists between tasks: its folder on the node, and its mount point.
     private(set) var cache: (source: String, target: [String])?
     /// Notes for the user on why the container's paths differ from the submitter's.
@@ -49,6 +52,7 @@ struct TaskHome {
         throws(RunnerError)
     {
         guard spec.livesAtHome else { return }
+        mountOutside(for: spec, work: work, in: &tree)
         try mountFolder(for: spec, work: work, in: &tree)
         guard let path = spec.localPaths.first, let place = tree.resolve(path),
             Self.isFree(place, for: spec, in: tree, allowsTmpfs: true),
@@ -92,10 +96,18 @@ struct TaskHome {
         tree.mount(source, at: Files.path(target), isReadOnly: false)
     }
 
-    /// Maps a resolved path in the task's home to one below `/work`, if the home is stored there.
+    /// Maps a resolved path outside the project to one below `/work`, if it is stored there.
     func pathInWork(_ resolved: [String]) -> [String]? {
+        if outside.contains(where: resolved.starts(with:)) {
+            return [TaskFiles.outsideFolder] + resolved
+        }
         guard isInWork, let folder, resolved.starts(with: folder) else { return nil }
         return [TaskFiles.homeFolder] + resolved.dropFirst(folder.count)
+    }
+
+    /// Whether a mount shows a folder of `/work` outside the project.
+    func isBackedByWork(_ mount: RootTree.Mount) -> Bool {
+        isInWork && mount.target == folder || outside.contains(mount.target)
     }
 
     /// Replaces `/work` with the submitter's project path in the spec's client-generated paths.
@@ -135,7 +147,44 @@ struct TaskHome {
         var names = WorkNames(top: Files.path(work))
         if let project { names.add(Files.path(project), for: "") }
         if isInWork, let folder { names.add(Files.path(folder), for: TaskFiles.homeFolder) }
+        for place in outside {
+            names.add(Files.path(place), for: TaskFiles.outsideFolder + Files.path(place))
+        }
         return names
+    }
+
+    /// Whether later attempts begin with the task's files, which must then lie in `/work`.
+    private static func passesFilesOn(_ spec: TaskSpec) -> Bool {
+        spec.checkpoint != nil || spec.files?.carried != nil
+    }
+
+    private mutating func mountOutside(
+        for spec: TaskSpec, work: RootTree.Mount, in tree: inout RootTree
+    ) {
+        guard let top = work.source.map({ "\($0)/\(TaskFiles.outsideFolder)" }),
+            Files.status(top)?.isDirectory != false
+        else { return }
+        let named = Self.passesFilesOn(spec) ? spec.outsidePaths.compactMap(tree.resolve) : []
+        // The outermost folder that the container lacks is mounted, so that a program can rename in it.
+        var pending: [[String]] = [[]]
+        while let parent = pending.popLast(), outside.count < TaskSpec.homePathsMax {
+            let wanted = named.filter { $0.count > parent.count + 1 && $0.starts(with: parent) }
+            let names = Files.names(in: top + Files.path(parent)) + wanted.map { $0[parent.count] }
+            for place in Set(names).sorted().map({ parent + [$0] }) {
+                let (path, source) = (Files.path(place), top + Files.path(place))
+                guard Files.status(source)?.isDirectory != false, tree.resolve(path) == place,
+                    tree.holder(of: place) == nil, place != folder
+                else { continue }
+                if Self.isFree(place, for: spec, in: tree), Self.isEmpty(place, in: tree),
+                    folder?.starts(with: place) != true, !tree.hasLink(below: place)
+                {
+                    outside.append(place)
+                    tree.mount(Files.exists(source) ? source : nil, at: path, isReadOnly: false)
+                } else {
+                    pending.append(place)
+                }
+            }
+        }
     }
 
     private mutating func mountFolder(
@@ -147,7 +196,8 @@ struct TaskHome {
         // outputs. That folder must not be a symlink.
         let source = work.source.map { "\($0)/\(TaskFiles.homeFolder)" }
         let status = source.flatMap(Files.status)
-        guard !spec.homePaths.isEmpty || status?.isDirectory == true else { return }
+        let isNeeded = status?.isDirectory == true || variable != nil && Self.passesFilesOn(spec)
+        guard isNeeded || !spec.homePaths.isEmpty else { return }
         guard let folder, status?.isDirectory != false, Self.isEmpty(folder, in: tree) else {
             guard let path = spec.homePaths.first else { return }
             throw RunnerError(

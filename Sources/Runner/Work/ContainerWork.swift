@@ -91,17 +91,16 @@ struct ContainerWork {
     /// Stores an ended container's files, and reads the results of its array members (blocking).
     func store(_ files: TaskFiles?, _ paths: ContainerPaths, limits: LimitEvents) -> AttemptOutputs
     {
-        let results = ChunkResults(paths: paths)
         var stored = AttemptOutputs()
         if let files, Files.exists(paths.workPin), paths.wasStarted {
             stored = outputs.store(paths, files)
             if stored.failure != nil { kept.keepUnstored(paths.id) }
-            stored.overwritten = results.overwrittenFiles(among: stored.files, in: blobs)
             stored.inputNotice = paths.work.inputNotice
+        } else if paths.exitCode != nil, paths.endCause == nil {
+            stored = outputs.storeNewFiles(paths)
         }
-        stored.failedMembers = results.failedMembers()
-        stored.remarks = OutputRemarks(paths: paths, isHomeStored: stored.marks?.sizeBytes ?? 0 > 0)
-            .all(beside: stored.remarks, limits: limits)
+        stored.failedMembers = ChunkResults(paths: paths).failedMembers()
+        stored.remarks = OutputRemarks(paths: paths).all(beside: stored.remarks, limits: limits)
         return stored
     }
 
@@ -150,6 +149,12 @@ struct ContainerWork {
         if !plan.spec.localPaths.isEmpty {
             // Record in the marker file the path of the submitter's home, if the task uses it.
             try Files.write(text: plan.home.folder.map(Files.path) ?? "", to: paths.hereMark)
+        }
+        // A member or a rank may leave the results to others, and a project's default fits not every command.
+        if plan.spec.isStrict, plan.spec.chunk == nil, Rank(plan.spec) == nil,
+            plan.spec.localOptions.prefix(while: { $0 != "--" }).contains("--download")
+        {
+            try Files.write([], to: paths.patternsMark)
         }
         if plan.spec.deletesLocally { try Files.write([], to: paths.deleteMark) }
         return plan

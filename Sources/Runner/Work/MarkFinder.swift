@@ -42,6 +42,9 @@ struct MarkFinder {
         if globs != nil, keptFiles.allSatisfy(marks.unchanged.contains) {
             remarks.append(OutputRemark(.noResult))
         }
+        if globs == nil, Self.hasCommit(among: keptFiles.filter(marks.isMade)) {
+            remarks.append(OutputRemark(.commit))
+        }
         let named = marks.deleted.filter { !$0.isJournal && globs?.reaches($0) != false }.sorted()
         if let text = named.reduce(into: PathTally(), { $0.add($1) }).text {
             remarks.append(OutputRemark(.deletedInputs, detail: text))
@@ -118,6 +121,15 @@ struct MarkFinder {
         }
         var references = try PackedRefs(sentIn: inputs, from: blobs.reader(of: inputs))
         return try packed.filter { try references.hasMoves(at: $0, in: top) }
+    }
+
+    /// Whether the files that a task has written are new objects of Git, and a branch or a commit's message.
+    private static func hasCommit(among made: [TreePath]) -> Bool {
+        func hasFile(_ start: String) -> Bool {
+            made.contains { $0.bytes.starts(with: start.utf8) }
+        }
+        return hasFile(".git/objects/")
+            && [".git/refs/heads/", ".git/COMMIT_EDITMSG"].contains(where: hasFile)
     }
 
     /// What the task's parents have changed in Git's state; it has started from the files that they left.

@@ -4,8 +4,6 @@ import Model
 /// Finds what the user must know about an ended container's results.
 struct OutputRemarks {
     let paths: ContainerPaths
-    /// Whether the `UnnamedHomeFiles` were stored, with their own remark on what did not fit.
-    let isHomeStored: Bool
 
     /// All remarks, including the `stored` ones made while storing `/work`; blocks the thread.
     func all(beside stored: [OutputRemark], limits: LimitEvents) -> [OutputRemark] {
@@ -34,10 +32,8 @@ struct OutputRemarks {
         }
         remarks += DataChanges.remarks(in: layers.filter(DataChanges.isDataSet))
         remarks +=
-            DiscardedFiles(
-                of: paths, layers: layers.filter { !DataChanges.isDataSet($0) },
-                isHomeStored: isHomeStored
-            ).remarks
+            DiscardedFiles(of: paths, layers: layers.filter { !DataChanges.isDataSet($0) })
+            .remarks
         remarks += [HomeLookups(of: paths).remark].compactMap { $0 }
         if let locale = Files.read(paths.missingLocaleFile) {
             var tally = PathTally()

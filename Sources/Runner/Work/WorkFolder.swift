@@ -83,9 +83,10 @@ struct WorkFolder: Sendable {
             try? TreePath("\(TaskFiles.homeFolder)/\($0)")
         }
         .filter(Self.homeFolder.contains)
-        let inHome =
+        var inHome =
             plan.home.isInWork
             ? [[TaskFiles.homeFolder]] + named.map { Files.components("\($0.parent)") } : []
+        inHome += plan.home.outside.map { [TaskFiles.outsideFolder] + $0 }
         for names in mountPoints.map({ Array($0.dropLast()) }) + [start ?? []] + checkpoints
             + inHome
         {
@@ -160,6 +161,7 @@ struct WorkFolder: Sendable {
         guard !files.downloads.isEmpty else { return nil }
         var globs = try DownloadGlobs(files.downloads)
         for path in homePaths ?? [] { globs.add(path) }
+        if TreePath.outside.exists(in: root) { globs.add(.outside) }
         return globs
     }
 
@@ -286,21 +288,24 @@ struct WorkFolder: Sendable {
         var options = options
         options.isUntrusted = true
         let (mountPoints, homePaths) = (self.mountPoints, self.homePaths)
-        guard !mountPoints.isEmpty || homePaths != nil else { return options }
+        guard !mountPoints.isEmpty || homePaths != nil || TreePath.outside.exists(in: root) else {
+            return options
+        }
         options.filter = { [other = options.filter] path, status in
             if mountPoints.contains(path) { return .skip }
             if let homePaths, Self.homeFolder.contains(path),
                 !homePaths.contains(where: { $0.contains(path) || $0 == path.database })
             {
-                // For paths in the home folder but not in `homePaths`, skip dot files (settings,
-                // caches), and keep the rest for `client cp`.
                 if status.kind == .folder, homePaths.contains(where: path.contains) {
                     return .descend
                 }
-                if path.isHiddenInHome { return .skip }
+                if path.isTraceInHome { return .skip }
                 if status.kind == .folder { return max(.descend, other?(path, status) ?? .include) }
             }
-            let isParent = status.kind == .folder && mountPoints.contains(where: path.contains)
+            // The node makes folders outside the project, as mount points and for named paths.
+            let isParent =
+                status.kind == .folder
+                && (TreePath.outside.contains(path) || mountPoints.contains(where: path.contains))
             return max(isParent ? .descend : .include, other?(path, status) ?? .include)
         }
         return options

@@ -107,7 +107,7 @@ final class WorkInputs: Sendable {
             } else {
                 notice = try copy(files, into: folder, options: options, quotaBytes: quotaBytes)
             }
-            let hasOverlay = !folder.inputLayers.isEmpty || !plan.spec.homePaths.isEmpty
+            let hasOverlay = !folder.inputLayers.isEmpty || plan.home.isInWork
             while hasOverlay, mounts.isFull, !options.isCanceled() { usleep(100_000) }
             if let hidden = DataChanges.notice(hiding: top, by: plan.spec) {
                 notice = notice.map { "\($0); \(hidden)" } ?? hidden

@@ -82,24 +82,22 @@ final class WorkOutputs: Sendable {
         let checkpoint = CheckpointFolder(in: folder)
         HomeLookups(of: paths).removeWhiteouts()
         try checkpoint?.rollBack(from: blobs)
-        let tree = try store(try folder.outputs(of: files), of: folder, unlessEmpty: true)
-        var outputs = AttemptOutputs(files: tree.entryCount == 0 ? nil : tree)
-        // Ignore errors: outputs can be returned without output marks, as older releases return
-        // them.
+        var files = files
+        var tree = try store(try folder.outputs(of: files), of: folder, unlessEmpty: true)
+        let unmatched = try unmatchedPatterns(of: files, in: tree, paths)
+        if unmatched != nil {
+            files.downloads = []
+            tree = try store(nil, of: folder, unlessEmpty: true)
+        }
+        // Ignore errors: outputs can be returned without output marks.
         let found = try? MarkFinder(folder: folder, files: files, blobs: blobs)
-            .find(for: outputs.files, hidden: checkpoint?.rolledBackPaths ?? [])
-        outputs.remarks = found?.1 ?? []
+            .find(for: tree.entryCount == 0 ? nil : tree, hidden: checkpoint?.rolledBackPaths ?? [])
         var marks = found?.0 ?? OutputMarks()
+        var outputs = try adding(
+            LayerResults(of: paths), to: tree, marks, onlyNamed: !files.downloads.isEmpty)
+        outputs.remarks += [unmatched].compactMap { $0 } + (found?.1 ?? [])
         marks.looked = HomeLookups(of: paths).names
-        // Files that nobody asked for must not fail the task; `OutputRemarks` names them if lost.
-        if let home = UnnamedHomeFiles(of: paths, files),
-            let tree = try? limit.run({ try home.store(with: marks, in: blobs, $0) })
-        {
-            outputs.marks = tree
-            if let names = home.discarded.wholeText {
-                outputs.remarks.append(OutputRemark(.homeFiles, detail: names))
-            }
-        } else if !marks.isEmpty {
+        if !marks.isEmpty {
             let writer = blobs.writer(for: .outputs)
             let tree = try marks.write(into: writer)
             try writer.commit(tree)
@@ -107,6 +105,70 @@ final class WorkOutputs: Sendable {
         }
         folder.record(outputs)
         return outputs
+    }
+
+    /// Stores the new files of a container that ran without `/work`; blocks the thread.
+    func storeNewFiles(_ paths: ContainerPaths) -> AttemptOutputs {
+        guard let layer = LayerResults(of: paths), layer.isPlain else { return AttemptOutputs() }
+        do {
+            return try adding(layer, to: nil, OutputMarks(), onlyNamed: false)
+        } catch {
+            return AttemptOutputs(failure: "\(error)".replacing("\(paths.layer)/upper", with: ""))
+        }
+    }
+
+    /// The outputs with the results of the root layer, and a remark if some of those are strays.
+    private func adding(
+        _ layer: LayerResults?, to work: FileTree?, _ marks: OutputMarks, onlyNamed: Bool
+    ) throws -> AttemptOutputs {
+        var outputs = AttemptOutputs(files: work?.entryCount == 0 ? nil : work)
+        guard let layer else { return outputs }
+        try limit.run { ticket in
+            let writer = blobs.writer(for: .outputs)
+            var options = PackOptions()
+            (options.progress, options.sizeBytesMax) = ({ ticket.admit($0) }, sizeBytesMax)
+            var listing = try layer.pack(
+                onlyNamed: onlyNamed, into: writer, options, reading: blobs.treeSource)
+            guard !listing.items.isEmpty else { return }
+            if let others = try outputs.files.map({
+                try FileListing($0.digest, from: blobs.treeSource)
+            }) {
+                listing.items.merge(others.items) { own, _ in own }
+            }
+            let tree = try listing.write(into: writer)
+            try writer.commit(tree)
+            outputs.files = tree
+        }
+        guard let tree = outputs.files?.digest, outputs.files != work || !layer.named.isEmpty
+        else { return outputs }
+        var strays = PathTally()
+        let reader = try blobs.reader(of: tree)
+        try TreeManifest(root: tree, from: reader).forEachEntry(from: reader) {
+            if layer.isStray($0), marks.isMade($0.path) {
+                strays.add(Array($0.path.shownFromHome.utf8))
+            }
+        }
+        outputs.remarks = [strays.wholeText.map { OutputRemark(.outsideFiles, detail: $0) }]
+            .compactMap { $0 }
+        return outputs
+    }
+
+    /// A remark on the patterns of `--download` that a program which has succeeded left unmatched.
+    private func unmatchedPatterns(of files: TaskFiles, in tree: FileTree, _ paths: ContainerPaths)
+        throws -> OutputRemark?
+    {
+        guard Files.exists(paths.patternsMark), paths.exitCode == 0, paths.endCause == nil,
+            !files.downloads.isEmpty
+        else { return nil }
+        var patterns = files.downloads
+        if tree.entryCount > 0 {
+            let reader = try blobs.reader(of: tree.digest)
+            patterns = try DownloadGlobs(patterns).unmatched(
+                in: TreeManifest(root: tree.digest, from: reader), from: reader)
+        }
+        return patterns.reduce(into: PathTally()) { $0.add(Array($1.utf8)) }.wholeText.map {
+            OutputRemark(.unmatched, detail: $0)
+        }
     }
 
     /// Commits the recorded outputs again, for a folder that was deleted to free space.

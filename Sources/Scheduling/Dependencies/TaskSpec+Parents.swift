@@ -31,9 +31,6 @@ extension TaskSpec {
         return spec
     }
 
-    /// Whether dependents may use the task's files after it fails, as Slurm jobs expect.
-    fileprivate var leavesFilesOnFailure: Bool { checkpoint != nil || isSupervisedJob }
-
     /// Throws unless this task and its parent are arrays with `--chunk 1`.
     ///
     /// Dependencies between array members require one member per chunk, since a chunk starts as a
@@ -74,12 +71,11 @@ extension Dependency {
         guard condition != .start else {
             throw Refusal(.invalid, "\(refused) before it has ended; use another condition")
         }
-        guard condition == .success || record.spec.leavesFilesOnFailure && record.spec.array == nil
-        else {
+        guard condition == .success || record.spec.array == nil else {
             throw Refusal(
                 .invalid,
-                "\(refused) unless it succeeds; use the condition success for it, or a single task "
-                    + "with --checkpoint as the parent")
+                "\(refused), which is an array, unless it succeeds; use the condition success for it"
+            )
         }
         guard record.spec.files != nil else {
             throw Refusal(

@@ -210,6 +210,9 @@ extension Dispatcher {
     ) throws(Refusal) -> Submission {
         let (known, wall) = (context.table.record(task)?.submittedSpec, context.moment.wall)
         if known == nil { try context.membership.checkTasksStayInRelease() }
+        if known == nil, !spec.outsidePaths.isEmpty {
+            try context.membership.requireUpgrade(to: "bring back \(spec.outsidePaths[0])")
+        }
         var spec = try context.content.data.catalog.resolving(spec, known: known, at: wall)
         spec.prepareForUpdates(known: known, at: wall)
         if !mutation.isOn(.ignoresTimeoutLimit) {

@@ -30,6 +30,7 @@ struct Submission: Sendable {
         if let known { resolved.submittingTask = known.submittingTask }
         if let known { resolved.accountName = known.accountName }
         if let known { resolved.hasTrustedSubmitter = known.hasTrustedSubmitter }
+        if let known { resolved.isStrict = known.isStrict }
         if let known { resolved.sketches = known.sketches }
         if let known { resolved.dataHolders = known.dataHolders }
         if let first = known?.schedule {

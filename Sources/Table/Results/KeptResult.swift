@@ -73,9 +73,9 @@ package struct ResultTally: Hashable, Sendable {
 extension TaskRecord {
     var marks: ResultMarks { content.marks?.content ?? ResultMarks() }
 
-    /// Whether the task has a `/work` folder; assumed for ranks, whose specs omit dependencies.
+    /// Whether the task can have output files; assumed for ranks, whose specs omit dependencies.
     var mayLeaveFiles: Bool {
-        spec.files != nil || spec.dependencies.contains { $0.upload != nil }
+        spec.mayHaveOutputs || spec.dependencies.contains { $0.upload != nil }
             || !kind.standsForItself
     }
 

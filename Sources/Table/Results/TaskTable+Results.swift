@@ -199,7 +199,7 @@ extension TaskTable {
 
     /// Tells the history whether the record's task has unfetched results.
     mutating func reviewResults(after record: TaskRecord, at now: Instant) {
-        if record.close != nil, let chunk = record.spec.chunk, record.spec.files != nil {
+        if record.close != nil, let chunk = record.spec.chunk, record.spec.mayHaveOutputs {
             parts.setResults(ResultTally(record.otherResults), of: chunk)
         }
         guard record.close != nil || record.isResultPage,

@@ -93,6 +93,7 @@ struct SpecSharing: Sendable {
         list(&spec.labels)
         list(&spec.localPaths)
         list(&spec.homePaths)
+        list(&spec.outsidePaths)
         list(&spec.watchedFolders)
         list(&spec.localVariables)
         list(&spec.localOptions)

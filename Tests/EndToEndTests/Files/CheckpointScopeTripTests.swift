@@ -68,10 +68,10 @@ struct CheckpointScopeTripTests {
         try await run(
             #"""
             own='[ ! -e ckpt/state ] && echo $MAGPIE_ARRAY_INDEX >ckpt/state'
-            client run --here --array 1-3 --checkpoint ckpt sh -c "$own"
+            exits 125 client run --here --array 1-3 --checkpoint ckpt sh -c "$own"; said 'another member wrote'
             exits 125 client run --here --array 1-3 --checkpoint ckpt sh -c "$own"; said 'client retry'
             echo ckpt >.gitignore
-            exits 0 client run --here --array 1-3 --checkpoint ckpt sh -c "$own"
+            exits 125 client run --here --array 1-3 --checkpoint ckpt sh -c "$own"
             said 'each member has its own checkpoint'
             """#)
     }

@@ -71,8 +71,8 @@ struct EnvironmentTests {
         same sh -c 'echo naïve | wc -m; date -d @0'; [ "$(client run sh -c 'echo "${LANG-}${TZ-}"')" = '' ]
 
         mkdir ~/locales; cp -r /usr/lib/locale/C.utf8 ~/locales/xx_XX.UTF-8
-        exits 0 env LOCPATH="$HOME/locales" LANG=xx_XX.UTF-8 client run --here true
-        said 'the node lacks your locale: .*xx_XX'
+        exits 125 env LOCPATH="$HOME/locales" LANG=xx_XX.UTF-8 client run --here true
+        said 'the node lacks your locale xx_XX'
 
         echo weights >~/.cache/models/a; with="--with $HOME/.cache/models"
         same sh -c 'cat ~/.cache/models/a'; with=

@@ -146,10 +146,10 @@ struct FileScenario: Sendable {
             said notes.task
             """#),
         FileScenario(
-            "a download that matches nothing is reported",
+            "a download that matches nothing fails",
             #"""
-            exits 0 client run --download '*.csv' --download made touch made
-            said '\*\.csv.* matched no'
+            exits 125 client run --download '*.csv' --download made touch made
+            said 'matches no file.*\*\.csv'
             [ -e made ]
             """#),
         FileScenario(
@@ -182,7 +182,7 @@ struct FileScenario: Sendable {
             holds ../outside/file mine
             mkdir ../second
             cd ../second
-            exits 0 client run --download etc/shadow --download 'etc/*' ln -s /etc etc
+            exits 125 client run --download etc/shadow --download 'etc/*' ln -s /etc etc
             [ -z "$(find . -type f)" ]
             exits 125 client run --download ../x true
             said '\.\.'

@@ -45,7 +45,7 @@ struct HomePropertyTests {
                     "rm -rf \(top); ln -sT \(victim)/x \(top)",
                     "rm -rf \(top); mkdir -p \(top)/d; echo lost | tee \(top)/x \(top)/d/x",
                     "rm -rf \(top); echo lost >\(top)",
-                    #"mkdir -p "$HOME"/vic""tim; echo lost >"$HOME"/vic""tim/x"#,
+                    #"mkdir -p "$HOME"/.s""sh; echo lost >"$HOME"/.s""sh/authorized_keys"#,
                 ])
             }
         }
@@ -86,7 +86,7 @@ struct HomePropertyTests {
             """#)
     }
 
-    @Test func `no task makes a download touch a path that its submitter did not name`()
+    @Test func `no task makes a download write through its links, or into a guarded path`()
         async throws
     {
         try await play(
@@ -95,8 +95,8 @@ struct HomePropertyTests {
             list victim code/victim >"$OWN/expected"
             client run --delete sh -c "$PROGRAM" sh ~/sets ~/runs/out || true
             client cp --force @last: || true
-            list victim code/victim | diff "$OWN/expected" -
-            [ "$(ls ~ | grep -vE '^(code|runs|sets(\.task.*)?|victim)$')$(ls ~/code | xargs)" = 'one victim' ]
+            list victim code/victim | diff "$OWN/expected" -; [ ! -e ~/.ssh/authorized_keys ]
+            [ "$(ls ~ | grep -vE '^(code|(runs|sets)(\.task.*)?|victim)$')$(ls ~/code | xargs)" = 'one victim' ]
             """#)
     }
 

@@ -22,28 +22,21 @@ struct KeptWorkTripTests {
         }
     }
 
-    @Test func `the frames of an attempt that timed out are named, and cp gets them`() async throws
+    @Test func `the frames of an attempt that timed out come back with the next one's`()
+        async throws
     {
         try await run(
             #"""
-            render='trap "exit 0" TERM; mkdir -p frames; echo same >settings; echo x >>ckpt/n
-                n=$(wc -l <ckpt/n); [ -z "$0" ] || echo $n >frames/$n; [ $n = 2 ] || { sleep 600 & wait; }'
+            render='trap "exit 0" TERM; mkdir -p frames; echo x >>ckpt/n
+                n=$(wc -l <ckpt/n); echo $n >frames/$n; [ $n = 2 ] || { sleep 600 & wait; }'
             options='--here --checkpoint ckpt --timeout 5s --restart on-failure:3'
-            exits 0 client run --name film $options sh -c "$render" frames
-            said "lack what attempt 1 wrote outside the checkpoint: 'frames/1'; run: client cp --attempt 1"
-            [ "$(ls frames)" = 2 ]
-            eval "$(printed film 'Notice: .*frames.1' Copy)"
-            holds attempt-1/frames/1 1; [ ! -e attempt-1/ckpt ]
-            [ "$(client cp --attempt 1 film:ckpt/n -)" = x ]
-            exits 0 client cp film: all/; said "'frames/1'"
-            exits 1 client cp film:frames/1 .; said 'cp --attempt 1'
+            exits 0 client run --name film $options sh -c "$render"
+            [ "$(cat frames/* | xargs)" = '1 2' ]
+            if said 'outside the checkpoint' || shows film ^Notice; then false; fi
             exits 1 client cp --attempt 3 film: .; said 'keeps no attempt 3'
             mkdir members; cd members
-            exits 0 client run --array 7 $options sh -c "$render" frames
-            said "member 7: .*lack what attempt 1 wrote outside the checkpoint: 'frames/1'"
-            mkdir ../quiet; cd ../quiet
-            exits 0 client run --name quiet $options sh -c "$render" ''
-            if said 'outside the checkpoint' || shows quiet ^Notice; then false; fi
+            exits 0 client run --array 7 $options sh -c "$render"
+            [ "$(cat frames/* | xargs)" = '1 2' ]
             """#)
     }
 

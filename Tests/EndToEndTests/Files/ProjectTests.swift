@@ -69,8 +69,7 @@ struct ProjectTests {
             [ "$(client run --no-project pwd)" = / ]
             [ "$(client run --with-client client run pwd)" = / ]
             [ "$(client run --with-client sh -c 'cd ..; client run --here cat data/a.csv')" = 1 ]
-            sed -i /^slurm/d ../magpie.toml
-            client slurm sbatch -W -o job.txt --wrap 'ls /work'
+            client slurm sbatch -W -o job.txt --wrap ls
             grep -x where job.txt
             """#),
         FileScenario(
@@ -166,7 +165,7 @@ struct ProjectTests {
             exits 1 client run false; said HF_TOKEN
             mv job.sh src/lib.py; exits 0 client run true; said 'stay here: FAR '; rm src/lib.py
             exits 0 env FAR="$OWN/new" client run true; said 'stay here: FAR '
-            exits 0 env FAR=/srv/far client run -e FAR --grid o=/srv/r true
+            exits 0 env FAR=/var/tmp/far client run -e FAR --grid o=/var/tmp/r true
             said 'far is outside'; said '/r is outside'
             exits 0 env A='host=a password=b' U=http://localhost:1 client run true
             said 'A \(may be a secret'; said 'U names localhost'

@@ -101,7 +101,7 @@ struct ResultTests {
                 #"""
                 id=$(client run -d --array 1-3 --chunk 1 --download '*.csv' sh -c \
                     '[ $MAGPIE_ARRAY_INDEX = 2 ] || echo 1 >$MAGPIE_ARRAY_INDEX.csv')
-                exits 0 client wait $id; said 'member 2: no new or changed file matches'; lines 1
+                exits 0 client wait $id; said 'member 2: no new or changed file matches'; lines 2
                 shows $id 'member 2: no new'
                 exits 0 client run --array 1-3 --chunk 3 --download '**/?.tsv' sh -c \
                     'i=$MAGPIE_ARRAY_INDEX; echo 1 >$i.tmp; [ $i = 2 ] || echo 1 >$i.tsv'
@@ -334,11 +334,11 @@ struct ResultTests {
                 "outside it",
                 #"""
                 silent client run --here sh -c 'mkdir ~/.cache; echo 1 | tee /tmp/a /var/tmp/b ~/.cache/c || true'
-                exits 0 client run --here --array 1-3 --chunk 1 sh -c 'mkdir ../results; echo 1 >../results/a'
-                said "members 1, 2, 3: new files outside the folder that is sent were discarded: '/results/a'"; lines 1
+                exits 1 client run --here --array 1-3 --chunk 1 sh -c 'mkdir ../results; echo 1 >../results/a'
+                said "members 1, 2, 3: it wrote files where nothing comes back: '/results/a'"
                 silent client run --here sh -c 'mkdir -p /var/log /var/cache; echo 1 | tee /var/log/a /var/cache/b'
-                exits 0 client run --here sh -c 'mkdir -p /var/dlt/pipelines; echo 1 >/var/dlt/pipelines/state.json'
-                said "were discarded: '/var/dlt/pipelines/state.json'"; lines 1
+                exits 125 client run --here sh -c 'mkdir -p /var/dlt/pipelines; echo 1 >/var/dlt/pipelines/state.json'
+                said "nothing comes back: '/var/dlt/pipelines/state.json'"
                 """#),
         ])
     }
@@ -374,24 +374,25 @@ struct ResultTests {
                 #"""
                 silent client run --here --grace 10m bash -c 'seq 3 > >(while read -r x; do sleep 0.4; echo $x; done >slow)'
                 [ "$(xargs <slow)" = '1 2 3' ]
-                exits 0 client run --here sh -c '(sleep 1000; echo 1) >late &'; said "wrote a file: '/work/late'"
-                exits 0 client run --grace 0.3s sh -c '(while :; do :; done) &'; said 'before it had finished'
-                seq 9 | silent timeout 300 client run -i --grace 1h bash -c '(sleep 1000; :) <&0 & echo | sleep 1000 &'
+                exits 125 client run --here sh -c '(sleep 1000; echo 1) >late &'; said "wrote a file: '/work/late'"
+                exits 125 client run --grace 0.3s sh -c '(while :; do :; done) &'; said 'before it had finished'
+                seq 9 | silent timeout 300 client run -i --grace 1h bash -c 'tail -f /dev/null <&0 & echo | sleep 1000 &'
                 """#),
             FileScenario(
-                "a server costs no wait and no message",
+                "an idle server costs no wait and no message, and a busy process fails the task",
                 #"""
                 silent timeout 300 client run --here --grace 1h sh -c 'sleep 1000 >log & sleep 1000 >data &'
-                silent client run --here --grace 1s sh -c '(while :; do :; done) >log & sleep 0.2'
+                exits 125 client run --here --grace 1s sh -c '(while :; do :; done) >log & sleep 0.2'
+                said 'before it had finished'
                 """#),
             FileScenario(
-                "one that outlasts the grace period or the timeout is named, and the result stands",
+                "one that outlasts the grace period or the timeout is named, and fails the task",
                 #"""
                 busy='exec 3>half.txt; (while :; do :; done) &'
-                exits 0 client run --name cut --here --grace 1s sh -c "$busy"
+                exits 125 client run --name cut --here --grace 1s sh -c "$busy"
                 said "killed while it wrote a file: '/work/half.txt'"; shows cut 'a background process'
-                exits 0 client run --here --grace 1h --timeout 5s sh -c "$busy"; said half.txt
-                exits 0 client run --here --grace 1s --array 1-2 --chunk 2 sh -c "$busy"; said half.txt
+                exits 125 client run --here --grace 1h --timeout 5s sh -c "$busy"; said half.txt
+                exits 1 client run --here --grace 1s --array 1-2 --chunk 2 sh -c "$busy"; said half.txt
                 """#),
             FileScenario(
                 "the program is as it would be without a parent",
@@ -421,9 +422,9 @@ struct ResultTests {
             FileScenario(
                 "a kill for memory in a pipe",
                 #"""
-                exits 0 client run --name pipe --memory 64M sh -c 'python3 -c "bytearray(b\"x\") * 10**9" | cat'
+                exits 125 client run --name pipe --memory 64M sh -c 'python3 -c "bytearray(b\"x\") * 10**9" | cat'
                 said 'killed for lack of memory'; shows pipe 'a process was killed'
-                exits 0 client run --array 1-2 --memory 64M sh -c 'python3 -c "bytearray(b\"x\") * 10**9" | cat'
+                exits 1 client run --array 1-2 --memory 64M sh -c 'python3 -c "bytearray(b\"x\") * 10**9" | cat'
                 said 'killed for lack of memory'
                 """#),
             FileScenario(
@@ -438,7 +439,7 @@ struct ResultTests {
             FileScenario(
                 "one line for all clashes, and none that is untrue",
                 #"""
-                exits 0 client run --here --array 1-4 sh -c 'echo $MAGPIE_ARRAY_INDEX >>r'; said likewise; lines 1
+                exits 125 client run --here --array 1-4 sh -c 'echo $MAGPIE_ARRAY_INDEX >>r'; said likewise; lines 1
                 silent client run --each-line /dev/stdin true <r
                 echo app >.gitignore; ln -s "$PWD/r" link
                 for program in true false; do silent client run --here cp /bin/$program app; done

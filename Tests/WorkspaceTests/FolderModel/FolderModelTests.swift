@@ -66,7 +66,8 @@ import Testing
         #expect(try await play([1_978], onSmallDisk: true) == nil)
     }
 
-    @Test(.slow, arguments: MergeRule.allCases.filter { $0 != .echo })
+    @Test(
+        .slow, arguments: MergeRule.allCases.filter { ![.echo, .appended, .spared].contains($0) })
     func `a mutation of each rule is caught`(rule: MergeRule) async throws {
         #expect(try await play(1...200, mutation: rule) != nil)
     }

@@ -100,7 +100,7 @@ final class SyncDay {
         var spec = SpecView(command: ["dev"])
         (spec.sync, spec.localPaths, spec.delete) = (true, [home], happens(2) ? true : nil)
         (view.id, view.spec, view.attempt) = (TaskID.new(), spec, 0)
-        try SyncRecords()?.begin(
+        try SyncRecords.begin(
             view.id, of: SyncedFolder(PackSource(path: home), at: home, without: []))
         (inputs, checkpoint) = (files(in: home), files(in: home))
         sent = inputs.mapValues(\.text)
@@ -236,7 +236,8 @@ final class SyncDay {
     }
 
     private func merge(_ part: ResultPart) async throws {
-        let download = Download(.init(""), of: view, into: .init(path: home), BlobAPI(connection))
+        let download = Download(
+            of: view, in: DownloadSession(.init(path: home), of: view), BlobAPI(connection))
         try await download.finishing { try await download.merge([part]) }
     }
 

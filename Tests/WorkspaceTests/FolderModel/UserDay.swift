@@ -153,7 +153,7 @@ final class UserDay {
             inputs: TreeView(
                 try TreePacker.pack(sources, into: cluster.blobs, options: options).tree))
         records.record(records.cache(for: sources), for: view.id)
-        HomeRecords(LocalUser.current.variables)?.record([homePath], for: view.id)
+        HomeRecord(paths: [homePath], home: disks.home).save(for: view.id)
         (spec.localPaths, spec.localHome, spec.homePaths, spec.atHome) = (
             [project], disks.home, ["r"], true
         )
@@ -245,7 +245,7 @@ final class UserDay {
             run.parentSubmitted = min(run.parentSubmitted, step.submitted)
         }
         for (name, file) in parent.outputs[0] where run.inputs[name]?.text != file.text {
-            let shown = HomeTargets.shown(try TreePath(name))
+            let shown = try TreePath(name).shownFromHome
             try checker.require(
                 steps.notices.contains { $0.contains(shown) }, "the step lacks its parent's \(name)"
             )
@@ -257,8 +257,11 @@ final class UserDay {
 
     // MARK: Downloads
 
-    private var destination: Download.Destination {
-        Download.Destination(path: project, home: HomeTargets(paths: [homePath]))
+    private func plan(for run: ModelRun) -> DownloadPlan {
+        DownloadPlan(
+            path: project, home: HomeTargets(HomeRecord(paths: [homePath], home: disks.home)),
+            force: happens(8),
+            compared: .init(copying: run.view, to: project))
     }
 
     private func fetchLatest() async throws {
@@ -268,10 +271,11 @@ final class UserDay {
 
     /// Plays rounds of `--follow`, perhaps of two attempts; then the follower finishes, or is killed.
     private func follow(_ run: ModelRun) async throws {
-        var (place, live) = (destination, run)
+        var live = run
         live.view.state = .running
-        place.rounds = FollowedFiles(LocalMerge(of: live.view, into: place, resumes: true))
-        let download = Download(.init(""), of: live.view, into: place, api)
+        let session = DownloadSession(
+            plan(for: run), of: live.view, rounds: FollowedFiles(), resumes: true)
+        let download = Download(of: live.view, in: session, api)
         var files = run.inputs
         for attempt in [1, run.view.attempt].prefix(happens(2) ? 1 : 2) {
             var part = try cluster.parts(of: run)[0]
@@ -282,28 +286,26 @@ final class UserDay {
             )
             try await download.mergeRound([part])
             try look()
-            try checker.checkDownload(of: live, isForced: false)
+            try checker.checkDownload(of: live, isForced: session.plan.force)
             checker.step += 1
         }
-        if happens(3) { try await fetch(run, after: place.rounds) }
+        if happens(3) { try await fetch(run, in: session) }
     }
 
-    private func fetch(_ run: ModelRun, after rounds: (any Rounds)? = nil) async throws {
-        var place = destination
-        if rounds == nil, run.view.array != nil, happens(2) {
+    private func fetch(_ run: ModelRun, in following: DownloadSession? = nil) async throws {
+        var place = following?.plan ?? plan(for: run)
+        if following == nil, run.view.array != nil, happens(2) {
             place = .init(
                 path: "\(project)/runs", isApart: true,
-                home: HomeTargets(paths: [], staysInside: true))
+                home: HomeTargets(paths: [], staysInside: true), force: place.force)
         }
-        (place.rounds, place.force) = (rounds, happens(8))
-        if rounds == nil { place.resumeFollowing(run.view, path: "") }
-        place.comparison = LocalComparison(copying: run.view, to: place.path)
         tell(
             "fetch \(run.name)" + (place.force ? " by force" : "") + (place.isApart ? " apart" : "")
         )
-        let download = Download(.init(""), of: run.view, into: place, api)
+        let session = following ?? DownloadSession(place, of: run.view, resumes: true)
+        let download = Download(of: run.view, in: session, api)
         try await download.finishing { try await download.merge(try cluster.parts(of: run)) }
-        try place.comparison?.finish()
+        try download.compare()
         running.remove(run.id)
         try look()
         try checker.checkDownload(of: run, isForced: place.force)

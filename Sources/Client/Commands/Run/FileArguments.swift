@@ -1,6 +1,7 @@
 import ArgumentParser
 import Console
 import ControlAPI
+import Model
 import Submission
 import Workspace
 
@@ -62,7 +63,8 @@ struct FileArguments: ParsableArguments {
     var clearCache = false
     @Option(for: \.checkpoint) var checkpoint: [String]
     @Option(for: \.checkpointEverySeconds) var checkpointEvery: String?
-    @Flag(for: \.checkpointOutputs) var checkpointOutputs: Bool
+    /// Every checkpoint has the outputs, so this chooses nothing.
+    @Flag(help: .private) var checkpointOutputs = false
 
     /// The project around the current folder, without the keys of `--no-default`.
     func project() throws -> Project? {
@@ -87,7 +89,7 @@ struct FileArguments: ParsableArguments {
         let checkpoint = checkpoint.map { word in
             guard let place = project?.place(of: word) else { return word }
             guard place == word, word.isAbsolutePath, case let own = TaskCopy.place(of: word),
-                own != word
+                own.lies(in: TaskFiles.homeFolder)
             else { return place }
             request.files.homePaths.append(word)
             return own
@@ -108,6 +110,5 @@ struct FileArguments: ParsableArguments {
         try request.spec.set(\.checkpoint, from: checkpoint.first)
         try request.spec.set(\.moreCheckpoints, from: Array(checkpoint.dropFirst()))
         try request.spec.set(\.checkpointEverySeconds, from: checkpointEvery)
-        try request.spec.set(\.checkpointOutputs, from: checkpointOutputs)
     }
 }

@@ -106,7 +106,7 @@ struct ScheduleAddCommand: SubmittingCommand {
         if run.files.here, CommandText(run.spec.command).appends {
             Output.notice(
                 "each run starts from the files as they are now, so appending to a file does not collect "
-                    + "the rows of several runs; put the date into the file's name"
+                    + "the rows of several runs, unless it has a first line now; give it one, or put the date into its name"
             )
         }
         var request = AddScheduleRequest(cron: cron, spec: try run.checkedSpec())

@@ -22,7 +22,9 @@ struct CopyCommand: AsyncParsableCommand {
             the copy gets that name. Missing folders are created. A local file that has changed \
             since the task was submitted is kept, and the task's version is saved as NAME.task. \
             Any other is replaced; unless it was sent to the task or comes from an earlier \
-            download, its old version is kept in .magpie/replaced. 'client undo' takes a copy back. \
+            download, its old version is kept in .magpie/replaced. Lines that several tasks have \
+            appended add up; two other results for one path are both kept, and the exit code is 125. \
+            'client undo' takes a copy back. \
             Once you have copied all of your task's results they count as fetched, and nodes may remove them for room.
 
             An array gives the files of all its chunks that have ended, merged. If several wrote \
@@ -221,7 +223,9 @@ struct CopyCommand: AsyncParsableCommand {
         (copy.follows, copy.isInputs, copy.isApart) = (follow, inputs, apart != nil || copy.isApart)
         copy.isOneOfSeveral = selector.isGiven
         var failure: (any Error)?
-        do { try await copy.run() } catch { failure = error }
+        do { if try await copy.run().isWrong { failure = ClientExit(125) } } catch {
+            failure = error
+        }
         // A task that lacked a file may have no results, so a failed copy gets the lines too.
         if !inputs, target != "-", failure.map({ ClientFailure($0).code < 128 }) != false,
             let view = try? await node.findTask(task)

@@ -78,8 +78,9 @@ struct LogsCommand: AsyncParsableCommand {
         let ending = try await Attachment(to: task.id, selection, lines, connection).print(
             follows: follow)
         if let gap = ending.gap { throw ClientFailure(gap) }
-        if ending.hasGap, task.ranks != nil {
-            throw ClientFailure("some of the ranks' output is missing")
+        if ending.hasGap {
+            throw ClientFailure(
+                "some of the \(task.ranks == nil ? "task's" : "ranks'") output is missing")
         }
     }
 

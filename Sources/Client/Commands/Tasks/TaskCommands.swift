@@ -97,10 +97,11 @@ struct WaitCommand: AsyncParsableCommand {
         // Look up all tasks first, so that a mistyped ID fails now and not after hours.
         for id in ids { tasks.append(try await connection.findTask(id)) }
         var ends = TaskWaiter(of: tasks, connection)
-        var code: Int32 = 0
+        var (code, unfetched) = (Int32(0), [String]())
         for (task, spec) in tasks.map({ ($0.id, $0.spec) }) {
             let end = try await ends.end(of: task)
             Output.line(tasks.count > 1 ? "\(ShortID.shown(task)) \(end.state)" : end.state.name)
+            if end.state == .complete, end.results?.isAwaited == true { unfetched.append(task) }
             await Steps.showLostChanges(for: end, sentAs: spec, connection)
             let advice = await RetryAdvice(for: end, connection)
             let own = TaskEnd.code(
@@ -112,6 +113,10 @@ struct WaitCommand: AsyncParsableCommand {
                 code = own
                 await FailureHint.show(for: end, lacksHomeFiles: isLacking, connection)
             }
+        }
+        if let first = unfetched.first {
+            let others = unfetched.count > 1 ? ", and likewise for \(unfetched.count - 1) more" : ""
+            Output.notice("to get the task's files\(others), run: client cp \(ShortID.of(first)):")
         }
         throw ClientExit(code)
     }

@@ -133,7 +133,9 @@ package struct JobFetch {
             outputs.compactMap(\.error).first.map { "they were not stored: \($0)" }
             ?? (outputs.contains { $0.lost == true } ? task.lossText : nil)
         do {
-            try await TaskCopy(of: task.id, to: ".", connection).run()
+            if try await TaskCopy(of: task.id, to: ".", connection).run().isWrong {
+                throw JobLoss(cause: "not all are in their places")
+            }
         } catch _ where loss != nil {}
         if let loss { throw JobLoss(cause: loss) }
         let lookups = LookupReport(of: task, connection)

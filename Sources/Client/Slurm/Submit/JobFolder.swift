@@ -11,7 +11,7 @@ struct JobFolder {
     let path: String
     /// All shared folders, if the job starts in one; otherwise none.
     let shared: [String]
-    /// The project that the job goes with; `nil` in a shared folder, and unless it has `slurm = true`.
+    /// The project that the job goes with; `nil` in a shared folder.
     private(set) var project: Project?
 
     var isShared: Bool { !shared.isEmpty }

@@ -74,7 +74,7 @@ struct JobPlan {
         variables = environment.variables
         resources.reserve(in: &spec)
         request.files.here = !origin.folder.isShared
-        if origin.folder.project == nil { spec.data = Self.dataSets(in: origin.folder) }
+        if origin.folder.isShared { Self.warnOfDataSets(in: origin.folder) }
         spec.volumes = origin.folder.shared.map { "\($0):\($0)" }.nonEmpty
         spec.workdir = origin.folder.isShared ? origin.folder.path : nil
         spec.constraints = placement.labels.nonEmpty
@@ -106,15 +106,13 @@ struct JobPlan {
         spec.environment = variables.map { "\($0.key)=\($0.value)" }.sorted()
     }
 
-    /// The project's data sets; a job in a shared folder sees that folder's own files instead.
-    private static func dataSets(in folder: JobFolder) -> [String]? {
-        guard folder.isShared else { return DataPaths.ofJob(in: folder.path).nonEmpty }
+    /// A job in a shared folder sees that folder's own files in place of the project's data sets.
+    private static func warnOfDataSets(in folder: JobFolder) {
         if (try? Project.find(from: folder.path))?.file.options["data"]?.isEmpty == false {
             Output.notice(
                 "the job runs in a shared folder, so it does not get the data sets of magpie.toml; "
                     + "to use them, start it with 'client run'")
         }
-        return nil
     }
 
     private func warnOfModules(in script: JobScript) {

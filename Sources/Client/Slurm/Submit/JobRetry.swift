@@ -22,7 +22,7 @@ package enum JobRetry {
                 (request.files.here, request.spec.volumes) = (true, spec.volumes)
                 if spec.atHome == true {
                     guard let project = try Project.ofJobs(in: folder) else {
-                        throw CurrentFiles.refusal("the job's project no longer has slurm = true")
+                        throw CurrentFiles.refusal("the job's folder is no longer in a project")
                     }
                     try request.send(try words(of: job), from: project)
                 } else {

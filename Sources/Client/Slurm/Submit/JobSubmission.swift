@@ -78,7 +78,8 @@ struct JobSubmission {
         var waiter = TaskWaiter(of: [task], connection)
         let ended = try await waiter.end(of: task.id)
         if !folder.isShared, ended.outputs?.files != nil || ended.array != nil {
-            try await TaskCopy(of: ended.id, to: folder.project?.way() ?? ".", connection).run()
+            let copy = TaskCopy(of: ended.id, to: folder.project?.way() ?? ".", connection)
+            if try await copy.run().isWrong, ended.state == .complete { throw ClientExit(125) }
         }
         return ended
     }

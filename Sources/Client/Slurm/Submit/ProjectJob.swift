@@ -9,12 +9,9 @@ extension Project {
         "cpus", "memory", "gpus", "gpu-memory", "resource", "priority",
     ]
 
-    /// The project that sends the jobs of a folder; `nil` unless its file has `slurm = true`.
-    ///
-    /// A file that cannot be read is an error only if it has that line.
+    /// The project that sends the jobs of a folder.
     static func ofJobs(in folder: String) throws -> Project? {
-        guard hasSlurmKey(above: folder), var project = try find(from: folder), project.sendsJobs
-        else { return nil }
+        guard var project = try find(from: folder) else { return nil }
         try project.leaveOut(keysOfSlurm)
         return project
     }

@@ -44,7 +44,7 @@ final class AttachedArray {
         lookups = LookupReport(of: array, connection)
         self.files = files
         resumed = ResumedMembers(of: array, files.api)
-        download = files.isWanted ? files.download(of: array) : nil
+        download = files.download(of: array)
     }
 
     /// Follows the array to its end.
@@ -82,7 +82,7 @@ final class AttachedArray {
         watching.cancel()
         await following.value
         interrupts.stop()
-        try await reporting(code: 125) { try await reportFiles(of: ended) }
+        let hasFiles = try await reporting(code: 125) { try await reportFiles(of: ended) }
         if ended.state == .failed {
             ended.array?.failedOn = try? await connection.task(array.id).array?.failedOn
         }
@@ -95,7 +95,7 @@ final class AttachedArray {
             let time = ended.runTime(at: .now).map { " in \(DurationText.precise($0))" } ?? ""
             Output.notice("\(ArrayText.counts(progress))\(time)")
         }
-        throw ClientExit(code == 0 && download?.isIncomplete ?? (unstoredCount > 0) ? 125 : code)
+        throw ClientExit(code == 0 && !hasFiles ? 125 : code)
     }
 
     /// An array member's entry as one line that is safe to print.
@@ -142,22 +142,28 @@ final class AttachedArray {
         for files in chunks.compactMap(\.outputs?.files) { keptSizeBytes += files.sizeBytes }
     }
 
-    private func reportFiles(of ended: TaskView) async throws {
+    /// Ends the download; returns whether all results are in their places, or stored if none are wanted.
+    private func reportFiles(of ended: TaskView) async throws -> Bool {
         resumed.report()
-        await notices.showRemarks(of: array.id, connection, hasFiles: download?.copiedCount != 0)
+        let outcome = await download?.finish()
+        await notices.showRemarks(of: array.id, connection, hasFiles: outcome?.copiedCount != 0)
         let command = files.command(for: array.id)
-        guard let download else {
-            guard keptSizeBytes > 0 else { return }
-            return Output.notice(
-                "the members wrote files (\(UsageText.bytes(keptSizeBytes))); to get them, "
-                    + "run: \(command)")
+        guard let download, let outcome else {
+            if keptSizeBytes > 0 {
+                Output.notice(
+                    "the members wrote files (\(UsageText.bytes(keptSizeBytes))); to get them, "
+                        + "run: \(command)")
+            }
+            return unstoredCount == 0
         }
-        await download.finish()
-        if download.isIncomplete {
+        guard !outcome.isIncomplete else {
             Output.notice("some files did not come back; to try again, run: \(command)")
-        } else if ended.started != nil {
-            try files.conclude(unmatched: download.unmatched)
+            return false
         }
+        guard ended.started != nil else { return true }
+        let isMatched = files.report(unmatched: outcome.unmatched)
+        try download.compare()
+        return isMatched && !outcome.isWrong
     }
 
     /// Handles an error while attached to the array; if writing its output failed, cancels the
@@ -165,7 +171,7 @@ final class AttachedArray {
     private func failure(after error: any Error) async -> any Error {
         let isHungUp = interrupts.heedTerminal()
         await interrupts.settle()
-        if let download {
+        if let download, files.isWanted {
             var isWhole = isHungUp || Output.failure != nil
             if isWhole {
                 isWhole =

@@ -14,6 +14,10 @@ package enum TaskEnd {
             if task.has(.nodeOutOfMemory) || task.has(.memoryCapped) { return "ran \(task.reason)" }
             return "ran out of memory; request more with --memory"
         }
+        // The remarks have said why.
+        if task.has(.wrongResult), !task.remarks.isEmpty {
+            return "failed for that, although its program exited with 0"
+        }
         let isPassive = [.canceled, .lost].contains(task.state)
         let end = isPassive ? "was \(task.state)" : task.state.name
         let cause = task.reasonParts.cause

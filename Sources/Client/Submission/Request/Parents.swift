@@ -6,7 +6,7 @@ import Model
 /// Finds the tasks that a new one waits for.
 enum Parents {
     /// Resolves the dependencies to full IDs, and removes duplicates.
-    static func resolve(_ named: [DependencyView], isJob: Bool, _ connection: Connection)
+    static func resolve(_ named: [DependencyView], _ connection: Connection)
         async throws
         -> [DependencyView]
     {
@@ -19,7 +19,7 @@ enum Parents {
             dependency.task = ids[name] ?? name
             if seen.insert(dependency).inserted { resolved.append(dependency) }
         }
-        resolved = try await takingCheckpoints(resolved, isJob: isJob, connection)
+        resolved = try await takingStoredFiles(resolved, connection)
         let failing = Set(resolved.filter { $0.condition == "failure" }.map(\.task))
         if let both = resolved.first(where: { $0.condition == nil && failing.contains($0.task) }) {
             throw InvalidInput(
@@ -29,13 +29,10 @@ enum Parents {
         return resolved
     }
 
-    /// Copies each `--after-*` condition to the `--upload-from` of the same parent, if that parent
-    /// takes checkpoints.
-    ///
-    /// For a Slurm job, the condition is copied even without checkpoints: the job gets whatever
-    /// files a failed parent left.
-    private static func takingCheckpoints(
-        _ dependencies: [DependencyView], isJob: Bool, _ connection: Connection
+    /// Copies each `--after-*` condition to the `--upload-from` of the same parent, which then passes on
+    /// whatever it has stored.
+    private static func takingStoredFiles(
+        _ dependencies: [DependencyView], _ connection: Connection
     )
         async throws -> [DependencyView]
     {
@@ -47,13 +44,13 @@ enum Parents {
             }
             guard !uploads.isEmpty else { continue }
             let parent = try await connection.findTask(wait.task)
-            guard isJob || parent.spec?.checkpoint != nil, parent.array == nil,
+            guard parent.array == nil,
                 wait.condition != "start"
             else {
                 guard wait.condition != "failure" else { continue }
                 Output.notice(
                     "task \(wait.task) must still complete, since --upload-from takes files "
-                        + "from a failed parent only if that is a single task with --checkpoint")
+                        + "from a failed parent only if that is a single task")
                 continue
             }
             for index in uploads { merged[index].condition = wait.condition }

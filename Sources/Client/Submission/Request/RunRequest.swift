@@ -65,8 +65,6 @@ package struct RunRequest {
         if !isJob, let refusal = use.refusal(for: spec, hasEntries: entries != nil) {
             throw ClientFailure(run: refusal)
         }
-        // A project's setting means nothing to a task without a checkpoint.
-        if spec.checkpoint == nil { spec.checkpointOutputs = nil }
         spec.dependencies = parents.nonEmpty
         return spec
     }
@@ -76,7 +74,7 @@ package struct RunRequest {
         id: String, submission: FileSubmission
     ) {
         var spec = try checkedSpec()
-        spec.dependencies = try await Parents.resolve(parents, isJob: isJob, connection).nonEmpty
+        spec.dependencies = try await Parents.resolve(parents, connection).nonEmpty
         let api = BlobAPI(connection)
         // Read the array's entries before uploading: the program that prints the entries may also
         // be writing the files to upload.
@@ -107,6 +105,7 @@ package struct RunRequest {
         let id = jobID ?? TaskID.new()
         var request = SubmitRequest(id: id, spec: plan.spec, ack: ack)
         request.spec.dependencies = spec.dependencies
+        if spec.checkpoint != nil, spec.nodes == nil { request.spec.checkpointOutputs = true }
         request.spec.localArch = "\(Architecture.current)"
         if !isJob, spec.files != nil || entries != nil || plan.uploads.fallbackProgram != nil {
             request.spec.localFolder = LocalPath(".").resolved

@@ -37,7 +37,7 @@ package struct DataDownload {
         let user = LocalUser.current
         let header = user.header(
             task: "", name: name, path: path.isRoot ? "" : "\(path)", to: destination,
-            isRenaming: Download.Destination(path: destination).namesCopy)
+            isRenaming: MergePlace(path: destination).namesCopy)
         do {
             let lines = try await reader.read(part) { [path, force] manifest, source in
                 var (options, kept) = (MergeOptions(), [MergeConflict]())

@@ -36,38 +36,6 @@ package enum DataPaths {
         }.map(\.text) + given
     }
 
-    /// The data sets of the project around `folder`, for a Slurm job that has `folder` as `/work`.
-    package static func ofJob(in folder: String) -> [String] {
-        do {
-            guard let project = try Project.find(from: folder) else { return [] }
-            let listed = try resolve([], listed: project.file.options["data"] ?? [], in: project)
-            let start = project.place(of: ".")
-            return mounts(listed).compactMap { mount in
-                guard mount.path.lies(in: TaskFiles.directory) else { return mount.text }
-                if mount.path.lies(in: start), mount.path != start {
-                    let inside = LocalPath(mount.path).below(start)
-                    if Files.exists("\(folder)/\(inside)") {
-                        Output.notice(
-                            "in the job, \(Shell.quoted(inside)) is the data set \(mount.name), and "
-                                + "not your own copy")
-                    }
-                    return "\(mount.label):\(inside)"
-                }
-                Output.notice(
-                    "the job lacks the data set \(mount.name), whose path is not below its folder; "
-                        + "submit it from \(project.top), and begin its script with: cd "
-                        + Shell.quoted(LocalPath(project.folder).below(project.top)))
-                return nil
-            }
-        } catch {
-            // Jobs use nothing else of the project, so its mistakes do not stop them.
-            Output.notice(
-                "the job gets no data sets, since \(ProjectFile.name) cannot be used; for the cause, "
-                    + "run: client run --dry-run true")
-            return []
-        }
-    }
-
     /// A notice for each data set of a task, since a copy of its inputs leaves them out.
     static func omissions(fromInputsOf spec: SpecView) -> [String] {
         mounts(spec.data ?? []).map {

@@ -66,7 +66,8 @@ final class BlobFeed {
         return arrived.popLast() ?? []
     }
 
-    private func wait<Value: Sendable>(for work: @escaping @Sendable () async throws -> Value)
+    /// Blocks the thread until `work` is done.
+    func wait<Value: Sendable>(for work: @escaping @Sendable () async throws -> Value)
         throws -> Value
     {
         let (outcome, done) = (Outcome<Value>(), DispatchSemaphore(value: 0))

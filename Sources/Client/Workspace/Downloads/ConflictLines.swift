@@ -9,21 +9,40 @@ struct ConflictLines {
         let advice: String?
         var others: [String] = []
         var moreCount = 0
+        let isClash: Bool
     }
+
+    /// Whether two results have one path, so that the folder has only one of them in its place.
+    private(set) var hasClash = false
 
     /// Advice for when several array members write the same path.
     static let apartAdvice = "to give each member its own folder, add --apart DIR"
+    private static let clashAdvice =
+        "to run them in turn in one folder, add --chunk with their number; " + apartAdvice
     /// The maximum number of conflicting versions listed in one line, besides the winning file.
     private static let namedMax = 9
 
     private var lines: [Line] = []
 
+    /// Adds a conflict; `noun` is for a rank or a member, and `version` names its version.
     mutating func add(
-        _ conflict: MergeConflict, change: String = "has changed since the task was submitted",
-        version: String = "the task's version", advice: String? = nil
+        _ conflict: MergeConflict, of noun: String? = nil, version: String = "the task's version",
+        mayPart: Bool = false
     ) {
-        let (path, other) = (LocalMerge.shown(conflict.path), LocalMerge.shown(conflict.savedAs))
-        if let index = lines.firstIndex(where: { $0.reason == conflict.reason }) {
+        let (path, other) = (
+            DownloadNotices.shown(conflict.path), DownloadNotices.shown(conflict.savedAs)
+        )
+        // Tools keep their own records below dot names, and no result depends on those.
+        let isClash =
+            conflict.clash.map { !$0.isHidden && !KnownTools.isTrackers("\($0)") } == true
+        hasClash = hasClash || isClash
+        let change =
+            conflict.clash == nil
+            ? "has changed since the task was submitted" : "another \(noun ?? "task") wrote too"
+        let advice = !mayPart ? nil : isClash ? Self.clashAdvice : Self.apartAdvice
+        if let index = lines.firstIndex(where: {
+            ($0.reason, $0.isClash) == (conflict.reason, isClash)
+        }) {
             guard lines[index].others.count < Self.namedMax else {
                 return lines[index].moreCount += 1
             }
@@ -44,7 +63,8 @@ struct ConflictLines {
         lines.append(
             Line(
                 reason: conflict.reason,
-                first: "kept \(path), which \(cause); \(version) is \(other)", advice: advice))
+                first: "kept \(path), which \(cause); \(version) is \(other)", advice: advice,
+                isClash: isClash))
     }
 
     /// The lines for the conflicts added since the last call.

@@ -13,26 +13,19 @@ import Synchronization
 /// their rank or array index in the name, and reported. Calls must not overlap, except for `halt`.
 package final class Download: @unchecked Sendable {
     let reader: PartReader
-    /// How many parts had selected files.
-    package private(set) var copiedCount = 0
-    /// The `--download` patterns of an attached run that have matched nothing so far.
-    package private(set) var unmatched: [String] = []
-    /// Whether downloading a rank's or chunk's files failed, so that a retry may help.
-    private(set) var hasFailed = false
     /// How many parts have been merged or skipped; any thread may read it.
     let doneCount = Atomic(0)
 
     private let task: TaskView
-    private let request: FileSelection.Request
-    private let destination: Destination
-    private let local: LocalMerge
+    private let session: DownloadSession
+    private var plan: DownloadPlan { session.plan }
+    private var outcome = DownloadOutcome()
     private var fetched: FetchedResults
     private var missing = MissingParts()
     private lazy var memberFolders = MemberFolders(
-        in: destination.path, grid: try? task.spec?.checkedGrid())
-    private lazy var sharing = PartSharing(of: task, isApart: destination.isApart, local)
-
-    private lazy var history = TaskHistory(of: task, path: request.path, reader)
+        in: plan.path, grid: try? task.spec?.checkedGrid())
+    private lazy var sharing = PartSharing(of: task, session)
+    private lazy var history = TaskHistory(of: task, path: plan.request.path, reader)
 
     /// The maximum number of result parts in a batch; `batchEntryCount` is a soft limit on the
     /// batch's tree entries.
@@ -44,23 +37,11 @@ package final class Download: @unchecked Sendable {
     private static let laterAbsenceMax: Duration = .seconds(2)
 
     /// Creates a download that will not overwrite local files edited since the task's submission.
-    init(
-        _ request: FileSelection.Request, of task: TaskView,
-        into destination: Destination, _ api: BlobAPI
-    ) {
-        (self.request, self.task, unmatched) = (request, task, request.patterns)
-        (self.destination, reader) = (destination, PartReader(api))
-        local =
-            destination.rounds?.local ?? LocalMerge(of: task, path: request.path, into: destination)
+    init(of task: TaskView, in session: DownloadSession, _ api: BlobAPI) {
+        (self.task, self.session, reader) = (task, session, PartReader(api))
+        outcome.unmatched = session.plan.request.patterns
         fetched = FetchedResults(of: task.id, api.connection)
-        destination.comparison?.begin(local, of: task)
     }
-
-    /// Whether the files of any part are missing.
-    package var isIncomplete: Bool { missing.count > 0 }
-
-    /// Whether the user was told of files in the task's home that were not copied.
-    var hasNamedUncopied: Bool { local.home.hasNamedUncopied }
 
     /// Writes the files of some parts; reports and skips an unavailable rank or chunk.
     ///
@@ -69,8 +50,8 @@ package final class Download: @unchecked Sendable {
         await history.prepare(for: parts)
         for part in parts { Output.notice(part.loss.flatMap { missing.add(part, $0) }) }
         var due = parts.filter {
-            $0.files != nil || $0.marks != nil && destination.comparison != nil
-                || destination.rounds != nil || $0.unnamedHomeFiles != nil
+            $0.files != nil || $0.marks != nil && session.comparison != nil
+                || session.rounds != nil || $0.unnamedHomeFiles != nil
         }[...]
         doneCount.add(parts.count - due.count, ordering: .relaxed)
         while !due.isEmpty {
@@ -83,14 +64,14 @@ package final class Download: @unchecked Sendable {
             }
             due.removeFirst(batch.count)
             try await reader.blocking { [self] in
-                try local.writing.withLock { _ in try prefetch(batch) }
+                try session.writing.withLock { _ in try prefetch(batch) }
             }
             for part in batch {
                 try await merge(part)
                 doneCount.add(1, ordering: .relaxed)
             }
             try await reader.blocking { [self] in
-                local.writing.withLock { _ in local.journal.sync() }
+                session.writing.withLock { _ in session.journal.sync() }
             }
         }
     }
@@ -111,38 +92,46 @@ package final class Download: @unchecked Sendable {
     }
 
     /// Reports the fetched results to the cluster, and prints the summary.
-    package func finish() async {
+    @discardableResult
+    package func finish() async -> DownloadOutcome {
         reportFetched()
         await fetched.wait()
         report(isLast: reader.interruption.signal == nil)
         Output.notice(missing.summary)
+        outcome.isIncomplete = missing.count > 0
+        outcome.isWrong = session.writing.withLock { _ in session.notices.isWrong }
+        return outcome
     }
 
     /// Runs `merges`, then calls `finish` even if they throw.
-    func finishing(_ merges: () async throws -> Void) async throws {
+    @discardableResult
+    func finishing(_ merges: () async throws -> Void) async throws -> DownloadOutcome {
         do {
             try await merges()
         } catch {
             await finish()
             throw error
         }
-        await finish()
+        return await finish()
     }
+
+    /// Applies `--delete` and reports the differences; call it only if no part is missing.
+    package func compare() throws { try session.compare() }
 
     /// Stops the download, and blocks until nothing is being written.
     package func halt() {
         reader.interruption.note(SIGINT)
-        local.isHalted.store(true, ordering: .relaxed)
-        local.conclude()
+        session.isHalted.store(true, ordering: .relaxed)
+        session.conclude()
     }
 
     private func report(isLast: Bool) {
-        local.conclude(
-            reviews: isLast && (task.isTerminal || task.array != nil || destination.rounds == nil))
-        let notice = local.writing.withLock { _ in
-            destination.rounds?.takeNotice(of: task, isLast: isLast)
+        session.conclude(
+            reviews: isLast && (task.isTerminal || task.array != nil || session.rounds == nil))
+        let notice = session.writing.withLock { _ in
+            session.rounds?.takeNotice(of: task, isLast: isLast, in: session)
         }
-        if let notice { local.user.say("client: \(notice)") }
+        if let notice { session.user.say("client: \(notice)") }
     }
 
     /// Whether a part has the results of a task, rank or chunk that has ended.
@@ -151,12 +140,11 @@ package final class Download: @unchecked Sendable {
     }
 
     /// Where a part's files go.
-    private func destination(of part: ResultPart) throws -> Destination {
-        guard destination.isApart, let indices = part.members(in: task) else { return destination }
-        var own = destination
-        own.path = try memberFolders.path(ofMembers: indices)
-        own.backups = (destination.path, LocalPath(own.path).names.suffix(1))
-        return own
+    private func place(of part: ResultPart) throws -> MergePlace {
+        guard plan.isApart, let indices = part.members(in: task) else { return plan.place }
+        let path = try memberFolders.path(ofMembers: indices)
+        return MergePlace(
+            path: path, isApart: true, backups: (plan.path, LocalPath(path).names.suffix(1)))
     }
 
     /// Fetches the parts' manifests and queues their blobs for download.
@@ -170,11 +158,10 @@ package final class Download: @unchecked Sendable {
                     prefetch.hasManifest(of: try files.tree().digest)
                 else { continue }
                 let (manifest, source) = try reader.open(files)
-                let selection = try selection(of: part, manifest, source)
-                let path = try destination(of: part).path
+                let merge = partMerge(
+                    try selection(of: part, manifest, source), of: part, try place(of: part))
                 let blobs = try TreeUnpacker.blobs(
-                    toMerge: manifest, from: source, into: path,
-                    options: options(for: part, selection, into: path, hasEnded: false))
+                    toMerge: manifest, from: source, into: merge.place.path, options: merge.options)
                 prefetch.plan(blobs, of: manifest.tree.digest)
             }
         } catch let error as Unreachable {
@@ -193,7 +180,7 @@ package final class Download: @unchecked Sendable {
             guard part.writer != .task, !(error is Unreachable), !isInterrupted else { throw error }
             if error is ServerError { reader.api.absenceMax = Self.laterAbsenceMax }
             let cause = (error as? ServerError)?.code == .notFound ? part.absence : nil
-            hasFailed = true
+            outcome.hasFailed = true
             Output.notice(missing.add(part, cause ?? ClientFailure(error).message))
         }
     }
@@ -201,7 +188,7 @@ package final class Download: @unchecked Sendable {
     /// Syncs the files to disk, then reports them as fetched, after which nodes may delete them.
     private func reportFetched() {
         guard !fetched.isEmpty else { return }
-        let writes = local.unsynced.take()
+        let writes = session.unsynced.take()
         fetched.send {
             do {
                 try await onThread { try writes.sync() }
@@ -219,21 +206,23 @@ package final class Download: @unchecked Sendable {
         var part = given
         part.attempt = part.attempt ?? task.attempt
         let marks = try reader.marks(of: part)
-        destination.comparison?.add(marks, from: part.marks)
-        return try local.changing(until: reader.interruption) {
-            guard try destination.rounds?.begin(part, reader) != false else { return false }
-            if hasEnded(part) {
-                local.origins.noteAncestors(task.spec?.wholeParents ?? [], of: task.id)
+        return try session.changing(until: reader.interruption) {
+            if !part.isRound { session.comparison?.add(marks, from: part.marks) }
+            guard try session.rounds?.begin(part, reader, in: session) != false else {
+                return false
             }
-            if destination.home != nil, !part.isRound {
-                local.home.add(marks, isHomeCopied: destination.home?.wholeHome != nil)
+            if hasEnded(part) {
+                session.origins.noteAncestors(task.spec?.wholeParents ?? [], of: task.id)
+            }
+            if let home = plan.home, !part.isRound {
+                if !home.isAsked { session.notices.home.add(marks) }
                 if task.array == nil, part.attempt != task.attempt {
-                    local.home.attempt = part.attempt
+                    session.notices.home.attempt = part.attempt
                 }
             }
             let isWhole = try part.files.map { try write(part, $0, marks) } ?? false
             try applySyncedDeletions(of: part, marks)
-            destination.rounds?.end(part)
+            if session.rounds?.settles(part) == true { session.journal.release(part.writerKey) }
             return isWhole
         }
     }
@@ -241,24 +230,28 @@ package final class Download: @unchecked Sendable {
     private func write(_ part: ResultPart, _ files: TreeView, _ marks: OutputMarks) throws -> Bool {
         guard reader.interruption.signal == nil else { throw CancellationError() }
         let (manifest, source) = try reader.open(files)
-        if !unmatched.isEmpty {
-            unmatched = try DownloadGlobs(unmatched).unmatched(in: manifest, from: source)
+        if !outcome.unmatched.isEmpty {
+            outcome.unmatched = try DownloadGlobs(outcome.unmatched).unmatched(
+                in: manifest, from: source)
         }
         let selection = try selection(of: part, manifest, source)
-        if selection.omitsGit, !part.isRound { local.noteOmittedGit(isInput: part.isInputs) }
-        let untouchedCount = local.untouchedCount
+        if selection.omitsGit, !part.isRound {
+            session.notices.noteOmittedGit(isInput: part.isInputs)
+        }
+        let (untouchedCount, withheldCount) = (
+            session.notices.untouchedCount, session.notices.withheldCount
+        )
         if selection.entryCount > 0 {
-            try unpack(
-                selection, of: part, into: try destination(of: part), manifest, source, marks)
+            try unpack(selection, of: part, into: try place(of: part), manifest, source, marks)
         }
         let isHomeWhole = try writeHome(of: part, manifest, source, marks)
-        try part.checkSnapshot(for: request, manifest, source)
-        guard isHomeWhole else { return false }
-        guard selection.isWhole, destination.needsAll, hasEnded(part) else {
-            return selection.isWhole
+        try part.checkSnapshot(for: plan.request, manifest, source)
+        guard isHomeWhole, session.notices.withheldCount == withheldCount else { return false }
+        guard selection.isWhole, plan.needsAll, hasEnded(part) else { return selection.isWhole }
+        let isCopied = !selection.omitsGit && session.notices.untouchedCount == untouchedCount
+        if !isCopied, task.results?.isAwaited == true || task.array != nil {
+            session.notices.noteLeftOut()
         }
-        let isCopied = !selection.omitsGit && local.untouchedCount == untouchedCount
-        if !isCopied, task.results?.isAwaited == true || task.array != nil { local.noteLeftOut() }
         return isCopied
     }
 
@@ -267,19 +260,19 @@ package final class Download: @unchecked Sendable {
         let isStored =
             part.hasExited && part.unstored == nil && part.loss == nil && !part.isCheckpoint
             && !part.isExcerpt
-        guard request.path.isEmpty, isStored || part.takenAfter != nil,
-            let top = local.syncRecord?.folder.top,
-            let tree = local.synced(part, hasEnded: hasEnded(part))
+        guard plan.request.path.isEmpty, isStored || part.takenAfter != nil,
+            let top = session.syncRecord?.folder.top,
+            let tree = session.synced(part, hasEnded: hasEnded(part))
         else { return }
         let opened = try part.files.map(reader.open)
         let listing = try opened.map { try FileListing($0.tree.digest, from: $1) } ?? FileListing()
         // The comparison applies the inputs that an ended task has deleted.
-        destination.comparison?.comparison?.synced = tree
+        session.comparison?.comparison.synced = tree
         let deleted = try opened.flatMap {
             isStored ? nil : try CheckpointMarks(in: $0, from: $1).deleted
         }
-        try local.syncedDeletions.apply(
-            tree.conclude(listing, deleted: deleted ?? []), in: tree, of: task, local.journal,
+        try session.notices.syncedDeletions.apply(
+            tree.conclude(listing, deleted: deleted ?? []), in: tree, of: task, session.journal,
             top: top)
     }
 
@@ -287,18 +280,26 @@ package final class Download: @unchecked Sendable {
         throws -> FileSelection
     {
         var omission = part.omission
-        if destination.home?.staysInside == false { omission.folders.append(.taskHome) }
+        if plan.home?.staysInside == false { omission.folders += [.taskHome, .outside] }
+        if plan.home?.staysInside == true {
+            omission.folders +=
+                try plan.home?.settings(in: manifest, from: source, of: task.spec) ?? []
+        }
         return try FileSelection(
-            request, in: manifest, from: source, omitting: omission,
-            tops: task.spec?.localPaths ?? [])
+            plan.request, in: manifest, from: source, omitting: omission,
+            tops: task.spec?.localPaths ?? [],
+            isUnfiltered: task.outputs?.has(.unmatched) == true && part.files == task.outputs?.files
+        )
     }
 
-    /// Copies files from the task's home to their local paths; returns `false` if results remain.
+    /// Copies files from outside the project to their local paths; returns `false` if results remain.
     private func writeHome(
         of part: ResultPart, _ manifest: TreeManifest, _ source: BlobDownloader,
         _ marks: OutputMarks
     ) throws -> Bool {
-        guard let home = destination.home else { return true }
+        guard let home = plan.home, !part.isRound || session.rounds?.bringsHome != false else {
+            return true
+        }
         let found = try home.find(in: manifest, from: source, marks, of: task.spec)
         for path in found.paths {
             let real = LocalPath(path.real)
@@ -311,90 +312,69 @@ package final class Download: @unchecked Sendable {
                 omitting: found.omission(below: place, beside: part.omission))
             guard selection.entryCount > 0 else { continue }
             let names = LocalPath(path.name).names.dropLast(fills ? 0 : 1)
-            let target = Destination(
-                path: (fills ? real : real.parent).path + "/", force: destination.force,
-                backups: (local.user.home ?? destination.path, Array(names)), isHomePath: true)
+            let target = MergePlace(
+                path: (fills ? real : real.parent).path + "/",
+                backups: (session.user.home ?? plan.path, Array(names)), beyondProject: path)
             try unpack(selection, of: part, into: target, manifest, source, marks)
         }
         guard !part.isRound else { return true }
-        HomeLinks.remember(found.links, into: home.paths, local.origins)
-        let isInside = home.staysInside && !found.waiting.isEmpty
-        local.home.add(found, copiedTo: isInside ? try destination(of: part).path : nil)
+        HomeLinks.remember(found.links, into: home.paths, session.origins)
+        session.notices.home.add(found, copiedTo: home.staysInside ? try place(of: part).path : nil)
         return home.staysInside || found.isEnough
     }
 
     private func unpack(
-        _ selection: FileSelection, of part: ResultPart, into destination: Destination,
-        _ manifest: TreeManifest,
-        _ source: BlobDownloader, _ marks: OutputMarks
+        _ selection: FileSelection, of part: ResultPart, into place: MergePlace,
+        _ manifest: TreeManifest, _ source: BlobDownloader, _ marks: OutputMarks
     ) throws {
-        let (path, rounds) = (destination.path, self.destination.rounds)
-        var options = options(for: part, selection, into: path, hasEnded: hasEnded(part))
-        options.heed(
-            marks, patterns: request.patterns.nonEmpty ?? task.spec?.files?.download,
-            destination.comparison)
-        destination.placeBackups(of: selection.subpath, in: &options)
-        options.provenance.hasChangedGit =
-            !destination.isHomePath && history.hasChangedGit(part, selection, marks)
-        options.provenance.sent = history.sent
-        if let top = local.syncRecord?.folder.top,
-            options.scope.isInPlace(in: local.user.real(path), below: top)
-        {
-            options.provenance.synced = local.synced(part, hasEnded: hasEnded(part))
-        }
-        if destination.isHomePath { options.policy.wasSentInPlace = { _ in true } }
-        options.provenance.isPartial = part.unstored.map { $0.error == nil } ?? false
+        var merge = partMerge(selection, of: part, place)
+        let isInProject = place.beyondProject == nil
+        (merge.marks, merge.hasEnded) = (marks, hasEnded(part))
+        merge.sent = part.isInputs ? nil : history.sent
+        merge.hasChangedGit = isInProject && history.hasChangedGit(part, selection, marks)
         Output.notice(part.notice)
-        let isRenaming = local.isRenaming && !destination.isHomePath
-        if part.share != nil {
-            if isRenaming, copiedCount > 0 { try sharing.join(path, &options) }
-            try sharing.share(
-                &options, of: part, force: destination.force, in: destination, manifest, reader,
-                source)
-        } else {
-            (options.policy.force, options.records.cache) = (destination.force, destination.cache)
-            options.observer.conflict = { [local] in local.conflicts.add($0) }
+        if session.isRenaming, isInProject {
+            let isLaterPart = part.share != nil && outcome.copiedCount > 0
+            if isLaterPart { try sharing.checkJoin(place.path) }
+            merge.joinsFolder = isLaterPart || session.rounds != nil && !place.namesCopy
         }
-        // If a folder is copied onto a local file, keep the file and put the folder beside it.
-        if selection.lastFile?.path != selection.subpath, LocalPath(path).type == S_IFREG {
-            (
-                options.provenance.lineage.submittedNanoseconds,
-                options.policy.forcedUntilNanoseconds
-            ) = (nil, nil)
-        }
-        // If an earlier round has created the folder, don't nest a copy inside it.
-        if isRenaming, rounds != nil, !destination.namesCopy { options.scope.takesContent = true }
-        if !part.isInputs {
-            try sharing.separateRunFolders(&options, of: part, in: destination, manifest, source)
-        }
-        let sizeBytes = try rounds?.adjust(&options, for: part, of: task, into: path) {
-            try FileListing(manifest.tree.digest, from: source)
+        merge.share = try sharing.share(of: merge, manifest, reader, source)
+        if !part.isInputs { merge.separation = try sharing.separation(of: merge, manifest, source) }
+        merge.rule = try session.rounds?.rule(for: merge)
+        var (options, sizeBytes) = (merge.options, selection.sizeBytes)
+        let tree = manifest.tree.digest
+        if let rule = merge.rule {
+            let isBackdated = options.policy.editNanoseconds != nil
+            sizeBytes = MergeRound.begin(
+                &options, try FileListing(tree, from: source), into: place.path,
+                postpone: rule.postpone, isWanted: rule.isWanted,
+                isDue: { rule.isDue($0, isBackdated) })
         }
         // Show no progress bar while the task runs: its program is using the terminal.
         let bar =
             part.share != nil || part.isRound
-            ? nil : ProgressBar("downloading", totalBytes: sizeBytes ?? selection.sizeBytes)
+            ? nil : ProgressBar("downloading", totalBytes: sizeBytes)
         defer { bar?.finish() }
         options.observer.progress = { bar?.update(doneBytes: $0.sizeBytes) }
-        copiedCount += 1
+        outcome.copiedCount += 1
         // Ignore errors: the merge will hit the same error and report it.
-        try? FileAppender.extend(manifest, from: source, in: path, options: &options)
-        let tree = manifest.tree.digest
+        try? FileAppender.extend(manifest, from: source, in: place.path, options: &options)
         do {
-            try TreeUnpacker.merge(tree, from: source, into: path, options: options)
+            try TreeUnpacker.merge(tree, from: source, into: place.path, options: options)
         } catch let error as ServerError {
             try DamagedFiles.mergeRest(
-                of: tree, after: error, from: source, into: path, options: options)
+                of: tree, after: error, from: source, into: place.path, options: options)
         }
     }
 
-    private func options(
-        for part: ResultPart, _ selection: FileSelection, into path: String, hasEnded: Bool
-    ) -> MergeOptions {
-        var options = local.options(for: part, selection, into: path, hasEnded: hasEnded)
-        options.observer.isCanceled = { [reader, local] in
-            reader.interruption.signal != nil || local.isHalted.load(ordering: .relaxed)
+    private func partMerge(_ selection: FileSelection, of part: ResultPart, _ place: MergePlace)
+        -> PartMerge
+    {
+        var merge = PartMerge(
+            session: session, task: task, part: part, selection: selection, place: place)
+        merge.isCanceled = { [reader, session] in
+            reader.interruption.signal != nil || session.isHalted.load(ordering: .relaxed)
         }
-        return options
+        return merge
     }
 }

@@ -9,9 +9,11 @@ package struct FileReturn: Sendable {
     package let api: BlobAPI
     /// Whether the files are downloaded; otherwise a notice only says where they are.
     package let isWanted: Bool
-    /// The `--download` patterns, which the node has applied already.
-    let patterns: [String]
-    var destination: Download.Destination
+    let plan: DownloadPlan
+    /// Whether a pattern of `--download` that matches nothing fails the run.
+    var needsMatches = false
+    /// The session that `--follow` or live sync has begun.
+    var session: DownloadSession?
     /// Whether the download installs signal handlers, which stay until the process exits.
     var catchesSignals = true
 
@@ -22,19 +24,22 @@ package struct FileReturn: Sendable {
 
     /// The `client cp` command that does this download later.
     package func command(for task: String) -> String {
-        destination.isApart
-            ? "client cp --apart \(Shell.quoted(destination.path)) \(task):"
-            : Self.command(for: task, to: destination.path)
+        plan.isApart
+            ? "client cp --apart \(Shell.quoted(plan.path)) \(task):"
+            : Self.command(for: task, to: plan.path)
     }
 
-    /// Creates the follower for `--follow`, which shares its state with the final download.
+    /// Creates the follower for `--follow`, which shares its session with the final download.
     package mutating func follower(of task: TaskView) -> Follower {
-        Follower("", patterns: patterns, of: task, takesEnded: false, into: &destination, api)
+        let following = DownloadSession(plan, of: task, rounds: FollowedFiles())
+        session = following
+        return Follower(of: task, in: following, takesEnded: false, api)
     }
 
-    /// Starts the download of a task or an array.
-    package func download(of task: TaskView) -> Download {
-        Download(.all(patterns: patterns), of: task, into: destination, api)
+    /// Starts the download of a task or an array; `nil` if its files stay in the cluster.
+    package func download(of task: TaskView) -> Download? {
+        guard isWanted || plan.onlyAdds else { return nil }
+        return Download(of: task, in: session ?? DownloadSession(plan, of: task), api)
     }
 
     /// Downloads a task's files or says how to get them, and reports problems on standard error.
@@ -42,11 +47,11 @@ package struct FileReturn: Sendable {
     /// - Returns: `nil` on success; otherwise the exit code to use if the task succeeded.
     package func run(for task: TaskView) async -> Int32? {
         // With live sync, each stopped attempt's leftover files were already reported.
-        let notices = destination.rounds is LiveSyncFiles ? [] : await stoppedAttempts(of: task)
+        let notices = session?.rounds is LiveSyncFiles ? [] : await stoppedAttempts(of: task)
         defer { for notice in notices { Output.error(notice) } }
         if task.ranks == nil, let error = task.outputs?.error {
             Output.notice(
-                "the task's files were not stored: \(error)\(task.rescueText(to: destination.path))"
+                "the task's files were not stored: \(error)\(task.rescueText(to: plan.path))"
             )
             return 125
         }
@@ -62,23 +67,22 @@ package struct FileReturn: Sendable {
         }
     }
 
-    /// Reports unmatched `--download` patterns, and how the local folder differs from the task's.
-    ///
-    /// Call it only if no part of the results is missing.
-    package func conclude(unmatched patterns: [String]) throws {
+    /// Reports unmatched `--download` patterns; returns whether the run may still succeed.
+    package func report(unmatched patterns: [String]) -> Bool {
         for pattern in patterns {
             Output.notice("--download \(Shell.quoted(pattern)) matched no file in /work")
         }
-        try destination.comparison?.finish()
+        return patterns.isEmpty || !needsMatches
     }
 
-    /// Downloads the task's results; returns `false` if any part is missing.
+    /// Downloads the task's results; returns `false` if any is missing or out of place.
     private func bring(_ task: TaskView) async throws -> Bool {
+        let patterns = plan.request.patterns
         var parts = try await TaskResults(of: task, .init(runPatterns: patterns), api).parts
         // The run has reported its checkpoints already.
         for index in parts.indices { parts[index].notice = nil }
         let hasRun = parts.total != nil || task.started != nil && task.state != .lost
-        guard isWanted else {
+        guard isWanted || parts.total != nil, let download = download(of: task) else {
             let hasFiles = task.allOutputs.contains { $0.files != nil || $0.error != nil }
             let losses = hasFiles ? parts.losses : []
             for loss in losses { Output.notice(loss) }
@@ -87,16 +91,19 @@ package struct FileReturn: Sendable {
                     "the task wrote files (\(UsageText.bytes(total.sizeBytes))); to get them, "
                         + "run: \(command(for: task.id))")
             } else if hasRun, losses.isEmpty {
-                try conclude(unmatched: patterns)
+                return report(unmatched: patterns)
             }
             return losses.isEmpty
         }
-        let download = download(of: task)
         if catchesSignals, parts.total != nil { download.reader.interruption.begin() }
-        try await download.finishing { try await download.merge(parts) }
-        if download.hasFailed { throw ClientFailure("those of some ranks are missing", code: 125) }
-        if !download.isIncomplete { try conclude(unmatched: hasRun ? download.unmatched : []) }
-        return !download.isIncomplete
+        let outcome = try await download.finishing { try await download.merge(parts) }
+        if outcome.hasFailed { throw ClientFailure("those of some ranks are missing", code: 125) }
+        guard !outcome.isIncomplete else { return false }
+        // The node has named the patterns for which it has failed the task.
+        let isMatched =
+            !hasRun || task.outputs?.has(.unmatched) == true || report(unmatched: outcome.unmatched)
+        try download.compare()
+        return isMatched && !outcome.isWrong
     }
 
     /// Notices about stopped attempts; refetches the task, since the log's `TaskView` omits them.

@@ -65,9 +65,11 @@ package struct FileSelection {
     /// Git's folder, skipped by default because its hooks would let a task run code here.
     private static let git = Array(".git".utf8)
 
+    /// Selects entries; with `isUnfiltered`, the node has not applied the request's patterns.
     init(
         _ request: Request, in manifest: TreeManifest, from source: some BlobSource,
-        omitting omission: PathOmission = PathOmission(), tops: [String] = []
+        omitting omission: PathOmission = PathOmission(), tops: [String] = [],
+        isUnfiltered: Bool = false
     ) throws {
         (self.omission, self.tops) = (omission, tops)
         switch request {
@@ -75,6 +77,7 @@ package struct FileSelection {
             includesGit = patterns.contains(where: FileSelection.namesGit)
             omitsBytecode = patterns.isEmpty
             namedPaths = try DownloadGlobs(patterns).literalPaths
+            if isUnfiltered, !patterns.isEmpty { globs = try DownloadGlobs(patterns) }
             try collect(manifest, source)
         case .entry(let path, let local, let fills):
             (includesGit, omitsBytecode) = (false, true)
@@ -83,7 +86,9 @@ package struct FileSelection {
         case .path(let text):
             includesGit = FileSelection.namesGit(text)
             subpath = try TreePath(text)
-            takesContent = text.fields(separatedBy: "/").last == "." || subpath == .taskHome
+            takesContent =
+                text.fields(separatedBy: "/").last == "." || subpath == .taskHome
+                || subpath == .outside
             let pattern = subpath
             try follow(manifest, source)
             // Treat `*`, `?` and `[` as a glob only if no file has that literal name.
@@ -96,10 +101,12 @@ package struct FileSelection {
         }
     }
 
-    /// Narrows a merge to the selected entries.
-    func narrow(_ scope: inout MergeScope) {
+    /// The selected entries, as a merge takes them.
+    var scope: MergeScope {
+        var scope = MergeScope()
         (scope.subpath, scope.name, scope.takesContent) = (subpath, name, takesContent)
         (scope.journals, scope.namedPaths, scope.isExcluded) = (journals, namedPaths, excludes)
+        return scope
     }
 
     /// Whether an entry at or below `subpath` is left out, with all that is below it.

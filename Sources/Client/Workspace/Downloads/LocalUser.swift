@@ -49,7 +49,7 @@ package struct LocalUser: Sendable {
 
     /// An absolute path as it is shown: relative if it lies in the project or the current folder.
     func shown(_ path: String) -> String {
-        guard path.isAbsolutePath, path.lies(in: start) else { return LocalMerge.shown(path) }
+        guard path.isAbsolutePath, path.lies(in: start) else { return DownloadNotices.shown(path) }
         return LocalPath(path).way(from: real("."))
     }
 

@@ -43,6 +43,13 @@ final class PartReader: @unchecked Sendable {
         }
     }
 
+    /// Makes a request from a thread that may block.
+    func wait<Value: Sendable>(for work: @escaping @Sendable () async throws -> Value) throws
+        -> Value
+    {
+        try BlobFeed(api) { [interruption] in interruption.signal != nil }.wait(for: work)
+    }
+
     /// Fetches the manifests of several parts together; blocks the thread.
     func fetchManifests(of parts: some Collection<ResultPart>) throws {
         let trees = parts.flatMap { [$0.files, $0.marks] }.compactMap { $0 }

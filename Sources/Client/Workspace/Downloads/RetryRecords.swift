@@ -5,27 +5,18 @@ import Model
 
 /// This machine's record of which tasks are retries, and of what.
 package struct RetryRecords {
-    /// How many retries are remembered; the oldest are forgotten first.
-    static let countMax = 10_000
-
-    private let folder = LocalUser.current.statePath.map { "\($0)/retries" }
-
     package init() {}
 
     /// Records a retry; unless it has its own files, it gets its task's records of what was sent,
     /// and of the paths in the home.
     package func add(_ retry: String, of task: TaskView, hasOwnFiles: Bool = false) {
-        if !hasOwnFiles { HomeRecords(LocalUser.current.variables)?.copy(of: task, for: retry) }
-        guard let folder, let id = TaskID(retry) else { return }
-        if !hasOwnFiles, task.spec?.sync == true { SyncRecords()?.copy(task.id, for: id) }
-        try? Files.makeDirectory(folder)
-        for name in Files.names(in: folder).dropLast(Self.countMax - 1) {
-            Files.remove("\(folder)/\(name)")
-        }
+        if !hasOwnFiles { HomeRecord(of: task).save(for: retry) }
+        guard let path = try? TaskRecord(of: retry)?.prepare(.retried) else { return }
+        if !hasOwnFiles, task.spec?.sync == true { SyncRecords.copy(task.id, for: retry) }
         let earlier = predecessors(of: task) + [task.member?.array, task.id].compactMap { $0 }
         // Without a record of the upload, a download backs up all that it replaces.
         guard
-            (try? Files.write(text: earlier.joined(separator: " "), to: "\(folder)/\(id)")) != nil,
+            (try? Files.write(text: earlier.joined(separator: " "), to: path)) != nil,
             !hasOwnFiles
         else { return }
         UploadCacheFolder()?.copyRecord(of: task.schedule ?? task.id, for: retry)
@@ -33,17 +24,16 @@ package struct RetryRecords {
 
     /// This machine's latest retry of a whole task, or of a retry of it.
     package func latestRetry(of task: String) -> String? {
-        guard let folder else { return nil }
-        return Files.names(in: folder).reversed().first { name in
-            let earlier = Files.text("\(folder)/\(name)")?.fields(separatedBy: " ") ?? []
+        TaskRecord.all(.retried).last {
+            let earlier = Files.text($0.path)?.fields(separatedBy: " ") ?? []
             return earlier.contains(task) && earlier.allSatisfy { MemberID($0) == nil }
-        }
+        }?.id
     }
 
     /// The schedule and the tasks that a task repeats, oldest first.
     func predecessors(of task: TaskView) -> [String] {
-        let recorded = TaskID(task.member?.array ?? task.id).flatMap { id in
-            folder.flatMap { Files.text("\($0)/\(id)") }
+        let recorded = TaskRecord(of: task.member?.array ?? task.id).flatMap {
+            Files.text($0.path(of: .retried))
         }
         return recorded?.nonEmpty?.fields(separatedBy: " ") ?? task.array?.retryOf
             ?? [task.schedule].compactMap { $0 }

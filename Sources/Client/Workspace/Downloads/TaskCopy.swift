@@ -61,9 +61,9 @@ package struct TaskCopy {
             wholeHome = home
             return
         }
-        guard !TreePath.taskHome.contains(whole) else {
+        guard !whole.isBeyondProject else {
             throw ClientFailure(
-                "cp: name a destination for a path in the home, or copy them all with: \(HomeNotices.command(for: task.id))"
+                "cp: name a destination for a path outside the project, or copy all results with: client cp \(task.id):"
             )
         }
         guard !"\(whole)".lies(in: ".git") else {
@@ -88,7 +88,7 @@ package struct TaskCopy {
         self.init(of: task.id, path: path, to: folder.isRoot ? top : "\(top)/\(folder)/", node)
     }
 
-    /// Converts a path in the local project or home folder to its path among a task's files.
+    /// Converts a local path to its path among a task's files.
     package static func place(of path: String) -> String {
         if path.isAbsolutePath, let place = try? Project.find()?.place(of: path), place != path {
             return place
@@ -96,11 +96,14 @@ package struct TaskCopy {
         return UserHome(ProcessInfo.processInfo.environment)?.name(of: path == "~" ? "~/" : path)
             .map {
                 "\(TreePath.taskHome)/\($0)"
-            } ?? path
+            }
+            ?? (path.isAbsolutePath && !path.lies(in: TaskFiles.directory)
+                ? "\(TreePath.outside)\(path)" : path)
     }
 
     /// Copies the files, and reports which local files were kept and what was skipped.
-    package func run() async throws {
+    @discardableResult
+    package func run() async throws -> DownloadOutcome {
         let task = try await api.connection.findTask(name)
         if task.spec == nil, let submitter = task.submitter {
             throw ClientFailure(
@@ -119,30 +122,44 @@ package struct TaskCopy {
             let name = path.hasSuffix("/.") ? nil : LocalPath(path).names.last
             NamedLinks.add(on: "\(destination)/\(name ?? "")")
         }
-        var place = Download.Destination(
-            path: destination, isApart: isApart, home: homeTargets(of: task))
-        (place.force, place.needsAll) = (force, true)
-        if destination != "-", from == nil, attempt == nil, !isInputs, follows || task.isTerminal {
-            place.resumeFollowing(task, path: path)
+        let isFollowing = follows && !task.isTerminal && task.spec?.files != nil
+        let isLatest = destination != "-" && from == nil && attempt == nil && !isInputs
+        guard isFollowing else {
+            return try await copy(task, resumes: isLatest && (follows || task.isTerminal))
         }
-        guard follows, !task.isTerminal, task.spec?.files != nil else {
-            return try await copy(task, to: place)
-        }
-        try await Follower(path, of: task, takesEnded: true, into: &place, api).followUntilSignal()
+        let session = DownloadSession(
+            plan(for: task, hasEnded: true), of: task, rounds: FollowedFiles(), resumes: isLatest)
+        try await Follower(of: task, in: session, takesEnded: true, api).followUntilSignal()
         var waiter = TaskWaiter(of: [task], api.connection)
         let ended = try await api.connection.task(try await waiter.end(of: task.id).id)
         if ended.state != .complete { Output.notice("task \(task.id) has ended as \(ended.state)") }
-        try await copy(ended, to: place)
+        return try await copy(ended, in: session)
     }
 
-    private func copy(_ task: TaskView, to place: Download.Destination) async throws {
+    private func plan(for task: TaskView, hasEnded: Bool) -> DownloadPlan {
+        var plan = DownloadPlan(
+            path: destination, request: .init(path), isApart: isApart, home: homeTargets(of: task),
+            force: force, needsAll: true)
+        if hasEnded, from == nil, attempt == nil, rank == nil, !isApart, !isInputs {
+            plan.compared =
+                path.isEmpty
+                ? .init(copying: task, to: destination)
+                : .init(copying: path, of: task, to: destination)
+        }
+        return plan
+    }
+
+    /// Copies the files in a follower's session, or in a new one, which `resumes` that of a dead follower.
+    private func copy(_ task: TaskView, in following: DownloadSession? = nil, resumes: Bool = false)
+        async throws -> DownloadOutcome
+    {
         if from == nil, attempt == nil, !isInputs, let number = task.results?.completeAttempt {
             Output.notice(
                 "task \(task.id) ended as \(task.state), but attempt \(number) had completed; "
                     + "copying the files of that attempt")
             var complete = self
             complete.attempt = number
-            return try await complete.copy(task, to: place)
+            return try await complete.copy(task, in: following, resumes: resumes)
         }
         var notices: [String] = []
         if from == nil, attempt == nil, destination != "-", !isInputs,
@@ -163,13 +180,22 @@ package struct TaskCopy {
         defer { for notice in notices { Output.error(notice) } }
         let choice = TaskResults.Choice(
             path: path, checkpoint: from, attempt: attempt, rank: rank, isInputs: isInputs,
-            takesUnnamed: place.rounds == nil && path.lies(in: TaskFiles.homeFolder))
+            takesUnnamed: following == nil && path.lies(in: TaskFiles.homeFolder))
         let results = try await TaskResults(of: task, choice, api)
         do {
-            guard destination == "-" else { return try await copy(results, to: place) }
+            guard destination == "-" else {
+                var shown = results.task
+                if isInputs { shown.array = nil }
+                let session =
+                    following
+                    ?? DownloadSession(
+                        plan(for: shown, hasEnded: shown.isTerminal), of: shown, resumes: resumes)
+                return try await copy(results, of: shown, in: session)
+            }
             try await FilePrinter(
                 path: path, tops: task.spec?.localPaths ?? [], reader: PartReader(api)
             ).print(from: results)
+            return DownloadOutcome()
         } catch let error as ServerError where error.code == .notFound {
             guard !isInputs else {
                 throw ClientFailure(
@@ -186,32 +212,24 @@ package struct TaskCopy {
     /// They go to the local home only when all results are copied into the task's own project,
     /// or when the user asks for the whole home.
     private func homeTargets(of task: TaskView) -> HomeTargets? {
+        let recorded = HomeRecord(of: task)
         if let wholeHome {
-            return HomeTargets(paths: HomeRecords()?.paths(of: task) ?? [], wholeHome: wholeHome)
+            return HomeTargets(paths: recorded.paths, wholeHome: wholeHome, isAsked: true)
         }
-        guard path.isEmpty, task.spec?.atHome == true else { return nil }
+        guard path.isEmpty else { return nil }
         guard !isApart, !isInputs, LocalPath(destination).resolved == task.spec?.resultFolder else {
             return HomeTargets(paths: [], staysInside: true)
         }
-        return HomeTargets(paths: HomeRecords()?.paths(of: task) ?? [])
+        return HomeTargets(recorded)
     }
 
-    private func copy(_ results: TaskResults, to place: Download.Destination) async throws {
-        var (task, place) = (results.task, place)
-        if from == nil, attempt == nil, rank == nil, !isApart, !isInputs {
-            place.comparison =
-                path.isEmpty
-                ? LocalComparison(copying: task, to: destination)
-                : LocalComparison(copying: path, of: task, to: destination)
-        }
-        let comparison = place.comparison
-        if isInputs { task.array = nil }
+    private func copy(_ results: TaskResults, of task: TaskView, in session: DownloadSession)
+        async throws -> DownloadOutcome
+    {
         if isApart, task.spec?.array?.chunk ?? 1 > 1 {
             Output.notice("the members of a chunk share their files, so each chunk gets one folder")
         }
-        let download = Download(
-            .init(path), of: task,
-            into: place, api)
+        let download = Download(of: task, in: session, api)
         download.reader.interruption.begin()
         let bar = LiveLine()
         if let total = results.retry?.chunks.count ?? task.array?.chunks {
@@ -223,22 +241,27 @@ package struct TaskCopy {
             }
         }
         defer { bar.finish() }
-        try await download.finishing { try await results.forEachBatch(download.merge) }
+        let outcome = try await download.finishing {
+            try await results.forEachBatch(download.merge)
+        }
         if task.array != nil, let text = task.unreportedText { throw ClientFailure(text) }
-        guard !download.isIncomplete, results.retry?.isIncomplete != true else {
+        guard !outcome.isIncomplete, results.retry?.isIncomplete != true else {
             throw ClientExit(1)
         }
         guard
-            download.copiedCount > 0
+            outcome.copiedCount > 0
                 || path.isEmpty
-                    && (comparison?.comparison?.hasDeletions == true || place.rounds != nil)
+                    && (session.comparison?.comparison.hasDeletions == true
+                        || session.rounds != nil)
         else {
-            if download.hasNamedUncopied { throw ClientExit(1) }
+            if session.notices.home.hasNamedUncopied { throw ClientExit(outcome.isWrong ? 125 : 1) }
             throw results.absence
         }
-        try comparison?.finish()
-        guard task.array != nil, !task.isTerminal else { return }
-        Output.notice("the array has not ended; copied the files of the chunks that have")
+        try download.compare()
+        if task.array != nil, !task.isTerminal {
+            Output.notice("the array has not ended; copied the files of the chunks that have")
+        }
+        return outcome
     }
 }
 

@@ -5,8 +5,18 @@ import Model
 
 /// Finds what a task's tree alone does not say: what the task was sent, and whether it has changed Git's state.
 final class TaskHistory {
-    /// The inputs of a schedule's run.
-    private(set) var sent: SentFiles?
+    /// The task's inputs; `nil` if its files also began as those of a parent.
+    private(set) lazy var sent =
+        task.spec?.files?.inputs == nil
+            || task.spec?.dependencies?.contains { $0.upload != nil } == true
+        ? nil
+        : SentFiles { [reader, id = task.id] in
+            let inputs = try reader.wait { [api = reader.api] in
+                try await api.connection.inputs(of: id)
+            }
+            let (manifest, source) = try reader.open(inputs)
+            return (try FileListing(manifest.tree.digest, from: source), source)
+        }
 
     private let task: TaskView
     private let reader: PartReader
@@ -28,14 +38,6 @@ final class TaskHistory {
     /// Asks the cluster for what merging these parts needs; an error only costs a warning.
     func prepare(for parts: [ResultPart]) async {
         let connection = reader.api.connection
-        if task.schedule != nil, sent == nil, task.spec?.files?.inputs != nil,
-            let inputs = try? await connection.inputs(of: task.id)
-        {
-            sent = SentFiles { [reader] in
-                let (manifest, source) = try reader.open(inputs)
-                return (try FileListing(manifest.tree.digest, from: source), source)
-            }
-        }
         guard !isWhole, !wasGitChangedInTask, !task.isTerminal, task.array == nil,
             task.spec?.localCommit != nil,
             parts.contains(where: { $0.files != nil && !$0.isInputs && !$0.isCheckpoint }),

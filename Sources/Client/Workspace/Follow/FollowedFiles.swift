@@ -7,7 +7,7 @@ import Model
 ///
 /// Rounds make no conflict copies, and what the task removes again is taken back.
 final class FollowedFiles: Rounds, @unchecked Sendable {
-    let local: LocalMerge
+    let bringsHome = true
 
     /// The ranks or chunks whose open files are from a client that has died, and may be long in use.
     private var inherited: Set<Int>
@@ -16,9 +16,11 @@ final class FollowedFiles: Rounds, @unchecked Sendable {
     private var postponed: Set<String> = []
     private var untold = PathTally()
 
-    init(_ local: LocalMerge) { (self.local, inherited) = (local, Set(local.journal.openWriters)) }
+    /// Begins to follow, or goes on with the journal of a client that has died.
+    init(inheriting journal: ChangeJournal? = nil) { inherited = Set(journal?.openWriters ?? []) }
 
-    func begin(_ part: ResultPart, _ reader: PartReader) throws -> Bool {
+    func begin(_ part: ResultPart, _ reader: PartReader, in session: DownloadSession) throws -> Bool
+    {
         if !part.isRound {
             settled.insert(part.writerKey)
             guard Self.isComplete(part) else { return true }
@@ -26,7 +28,7 @@ final class FollowedFiles: Rounds, @unchecked Sendable {
             return false
         }
         let (options, isInherited) = (
-            local.options(for: part), inherited.remove(part.writerKey) != nil
+            session.withdrawal(for: part), inherited.remove(part.writerKey) != nil
         )
         let listing = try part.files.map(reader.open).map {
             try FileListing($0.tree.digest, from: $1)
@@ -39,35 +41,27 @@ final class FollowedFiles: Rounds, @unchecked Sendable {
         return true
     }
 
-    func adjust(
-        _ options: inout MergeOptions, for part: ResultPart, of task: TaskView, into path: String,
-        _ listing: () throws -> FileListing
-    ) throws -> UInt64? {
-        guard part.isRound else { return nil }
-        // The whole task is the author of these files, so that any rank's or chunk's results replace them.
-        (options.provenance.lineage.author, options.records.unsynced) = (task.id, nil)
-        options.observer.note = { [note = options.observer.note] in
-            switch $0 {
-            // Leave these notes for the final download to report.
-            case .untouched, .dangling, .unlinkable, .respelled, .unfollowed: break
-            default: note($0)
-            }
-        }
-        let marks = options.provenance.marks
-        return MergeRound.begin(
-            &options, try listing(), into: path, postpone: postpone,
-            isWanted: {
-                $0.kind == .folder || marks.isMade($0.path)
+    func rule(for merge: PartMerge) -> RoundRule? {
+        guard merge.part.isRound else { return nil }
+        var rule = RoundRule(
+            isWanted: { [marks = merge.marks] in $0.kind == .folder || marks.isMade($0.path) },
+            tells: {
+                switch $0 {
+                // Leave these notes for the final download to report.
+                case .untouched, .dangling, .unlinkable, .respelled, .unfollowed, .withheld: false
+                default: true
+                }
             })
+        // The whole task is the author of these files, so that any rank's or chunk's results replace them.
+        (rule.author, rule.postpone) = (merge.task.id, postpone)
+        return rule
     }
 
-    func end(_ part: ResultPart) {
-        if !part.isRound, Self.isComplete(part) { local.journal.release(part.writerKey) }
-    }
+    func settles(_ part: ResultPart) -> Bool { !part.isRound && Self.isComplete(part) }
 
-    func takeNotice(of task: TaskView, isLast: Bool) -> String? {
+    func takeNotice(of task: TaskView, isLast: Bool, in session: DownloadSession) -> String? {
         guard !isLast else {
-            return local.journal.openWriters.isEmpty
+            return session.journal.openWriters.isEmpty
                 ? nil
                 : "kept the files that came during the run, though no final version has followed them"
         }
@@ -79,20 +73,12 @@ final class FollowedFiles: Rounds, @unchecked Sendable {
     }
 
     private func postpone(_ path: String) {
-        if postponed.insert(path).inserted { untold.add(Array(LocalMerge.shown(path).utf8)) }
+        if postponed.insert(path).inserted { untold.add(Array(DownloadNotices.shown(path).utf8)) }
     }
 
     /// Whether a part has all that its task has left, so that what it lacks was removed.
     private static func isComplete(_ part: ResultPart) -> Bool {
         (part.files != nil || part.hasExited) && part.loss == nil && part.unstored == nil
             && !part.isCheckpoint
-    }
-}
-
-extension Download.Destination {
-    /// Makes a download finish what a client began that died while it followed the same files.
-    mutating func resumeFollowing(_ task: TaskView, path: String) {
-        let local = LocalMerge(of: task, path: path, into: self, resumes: true)
-        if !local.journal.openWriters.isEmpty { rounds = FollowedFiles(local) }
     }
 }

@@ -19,23 +19,10 @@ package struct Follower: Sendable {
     private static let batchCount = 256
     private static let signalPause: Duration = .milliseconds(100)
 
-    /// Prepares to follow the file, folder or glob in `path`, or all outputs if `path` is empty.
-    ///
-    /// It stores the state of `--follow` in `destination`.
-    init(
-        _ path: String, patterns: [String] = [], of task: TaskView, takesEnded: Bool,
-        into destination: inout Download.Destination, _ api: BlobAPI
-    ) {
-        (self.task, self.path, self.takesEnded) = (task, path, takesEnded)
-        if destination.rounds == nil {
-            destination.rounds = FollowedFiles(LocalMerge(of: task, path: path, into: destination))
-        }
-        var own = destination
-        (own.comparison, own.cache) = (nil, nil)
-        download = Download(
-            path.isEmpty ? .all(patterns: patterns) : .path(path), of: task,
-            into: own,
-            BlobAPI(api.connection.following([task])))
+    /// Prepares to follow the files that a session's plan asks for.
+    init(of task: TaskView, in session: DownloadSession, takesEnded: Bool, _ api: BlobAPI) {
+        (self.task, path, self.takesEnded) = (task, session.plan.request.path, takesEnded)
+        download = Download(of: task, in: session, BlobAPI(api.connection.following([task])))
     }
 
     /// Downloads until the task ends or the call is canceled; returns only after all writes finish.

@@ -2,15 +2,16 @@ import Console
 import ControlAPI
 import FileTrees
 
-/// Collects what a download must tell the user about a task's home.
+/// Collects what a download must tell the user about a task's files outside the project.
 struct HomeNotices {
-    /// The files that are not part of the run, and wait for `command`.
+    /// The files that this machine has no record for.
     private var waiting: Set<TreePath> = []
     /// The files that may not go to their places in the home.
     private var refused: Set<TreePath> = []
     /// A file that was copied into `.magpie-home`, and the local folder that contains that.
     private var inside: (file: TreePath, folder: String)?
-    private var deleted: Set<TreePath> = []
+    /// The files that no download writes.
+    private var guarded: Set<TreePath> = []
     /// The results that are links into the node's cache, by their targets.
     private var cacheLinks: [String: String] = [:]
 
@@ -18,27 +19,30 @@ struct HomeNotices {
     var attempt: Int?
     /// Whether a line has said that files of the home were not copied.
     private(set) var hasNamedUncopied = false
+    /// Whether a result did not go to its place.
+    private(set) var isWrong = false
 
     /// The command that copies the files of a task's home to their places.
     static func command(for task: String, attempt: Int? = nil) -> String {
         "client cp \(attempt.map { "--attempt \($0) " } ?? "")'\(task):~'"
     }
 
-    /// Notes what the task deleted in its home, and what it wrote there besides its outputs.
-    mutating func add(_ marks: OutputMarks, isHomeCopied: Bool) {
-        guard !isHomeCopied else { return }
-        deleted.formUnion(marks.deleted.filter { TreePath.taskHome.contains($0) && !$0.isJournal })
-        waiting.formUnion(marks.unnamed)
-    }
+    /// Notes the files of the home that an earlier release has stored beside the outputs.
+    mutating func add(_ marks: OutputMarks) { waiting.formUnion(marks.unnamed) }
 
-    /// Notes what a result tree has in the home; `folder` is where its `.magpie-home` has landed.
+    /// Notes what a result tree has outside the project; `folder` is where that has landed instead.
     mutating func add(_ found: HomeTargets.Found, copiedTo folder: String?) {
-        if let folder, let file = found.waiting.first {
-            inside = inside ?? (file, folder)
+        let (unrecorded, blocked) = (
+            found.waiting.filter { !$0.isHidden }, found.refused.filter { !$0.isHidden }
+        )
+        if let folder {
+            inside = inside ?? unrecorded.first.map { ($0, folder) }
         } else {
-            waiting.formUnion(found.waiting)
+            waiting.formUnion(unrecorded)
+            isWrong = isWrong || !unrecorded.isEmpty || !blocked.isEmpty
         }
-        refused.formUnion(found.refused)
+        refused.formUnion(blocked)
+        guarded.formUnion(found.guarded)
         for (path, target) in found.cacheLinks { addCacheLink(path, to: target) }
     }
 
@@ -49,33 +53,42 @@ struct HomeNotices {
 
     /// The lines for all that was noted since the last call.
     mutating func take(for task: String) -> [String] {
-        let hasUncopied = hasNamedUncopied || !waiting.isEmpty || !refused.isEmpty
+        let hasUncopied =
+            hasNamedUncopied || !waiting.isEmpty || !refused.isEmpty || !guarded.isEmpty
         defer {
+            let wasWrong = isWrong
             self = HomeNotices()
-            hasNamedUncopied = hasUncopied
+            (hasNamedUncopied, isWrong) = (hasUncopied, wasWrong)
         }
         let command = Self.command(for: task, attempt: attempt)
         var lines: [String] = []
-        if let names = Self.names(deleted) {
-            lines.append(
-                "kept \(names), which the task deleted; nothing is deleted outside the project")
-        }
         if let (file, folder) = inside {
-            let copy = LocalMerge.shown("\(folder)/\(TreePath.taskHome)".replacing("//", with: "/"))
+            let top = TreePath.taskHome.contains(file) ? TreePath.taskHome : .outside
+            let copy = DownloadNotices.shown("\(folder)/\(top)".replacing("//", with: "/"))
             lines.append(
-                "the files of the task's home, such as \(file.shownFromHome), are in \(copy)")
+                "the files of the task's \(top == .taskHome ? "home" : "other folders"), such as \(file.shownFromHome), are in \(copy)"
+            )
         }
-        if let names = Self.names(waiting) {
-            let them = waiting.count == 1 ? "it" : "them"
+        if let names = Self.names(waiting.filter(TreePath.taskHome.contains)) {
             lines.append(
-                "did not copy \(names), which no command here has named; to get \(them), run: "
-                    + "\(command); next time, name \(them) with --home-path, or as home-path in \(ProjectFile.name)"
+                "did not copy \(names), since this machine has no record that allows it; to get "
+                    + "that, run: \(command)")
+        }
+        if let names = Self.names(waiting.filter(TreePath.outside.contains)) {
+            let all = command.replacing(":~'", with: ":/'")
+            lines.append(
+                "did not copy \(names), which no command here has named; to get such files, run: \(all) FOLDER"
             )
         }
         if let names = Self.names(refused) {
             lines.append(
-                "did not copy \(names), since a link or a dot folder lies on the way; to get the "
-                    + "task's home, run: \(command) FOLDER")
+                "did not copy \(names), since a link lies on the way; to get the task's home, run: "
+                    + "\(command) FOLDER")
+        }
+        if let names = Self.names(guarded) {
+            lines.append(
+                "did not copy \(names), since no task may change your settings, keys or programs; to "
+                    + "get the task's home, run: \(command) FOLDER")
         }
         if let links = cacheLinks.map({ "\($1) -> \($0)" }).sorted().nonEmpty {
             lines.append(

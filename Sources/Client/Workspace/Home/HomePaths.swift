@@ -4,14 +4,16 @@ import FileTrees
 import Glibc
 import Model
 
-/// A path in the user's home that is sent with a task and copied back (decision 117).
+/// A path outside the project whose results come back; one in the home is sent too (decision 117).
 struct HomePath: Hashable, Sendable {
-    /// The path below the home, as the task sees it; empty for the home itself.
+    /// The path below the home, as the task sees it; empty for the home itself, and absolute outside it.
     let name: String
     /// The local path with symlinks resolved, except for a `link` itself; it need not exist yet.
     let real: String
     /// Set if the path is a symlink that stays one in the task.
     var link: Link?
+    /// Whether the user has named the path, so that the task was sent it.
+    var isNamed = true
 
     /// A symlink that is a home path.
     struct Link: Hashable, Sendable {
@@ -29,7 +31,13 @@ struct HomePath: Hashable, Sendable {
     }
 
     /// Where this home-folder path is in the task's input and output trees.
-    var place: TreePath? { name.isEmpty ? .taskHome : Self.place(of: name) }
+    var place: TreePath? {
+        name.isAbsolutePath
+            ? (try? TreePath("\(TreePath.outside)\(name)")).flatMap {
+                TreePath.outside.contains($0.parent) ? $0 : nil
+            }
+            : name.isEmpty ? .taskHome : Self.place(of: name)
+    }
 
     static func place(of name: String) -> TreePath? {
         (try? TreePath("\(TreePath.taskHome)/\(name)")).flatMap {

@@ -11,6 +11,7 @@ struct HomePlan: Sendable {
     /// The cached models that are mentioned in the command or in the project's code.
     private(set) var models: [CachedModel] = []
     private(set) var paths = HomePaths()
+    private(set) var outside = OutsidePaths()
 
     private let project: Project
     private let words: [String]
@@ -72,8 +73,10 @@ struct HomePlan: Sendable {
             projectLink: logical.flatMap(home.name))
         finder.taken = software?.places ?? []
         paths = try HomePaths(among: words, named: named, finder)
-        if !paths.all.isEmpty, let shared = await shared().nonEmpty {
+        outside = OutsidePaths(among: words, visible, home: home, taken: finder.taken)
+        if !paths.all.isEmpty || !outside.all.isEmpty, let shared = await shared().nonEmpty {
             finder.taken += shared
+            outside = OutsidePaths(among: words, visible, home: home, taken: finder.taken)
             paths = try HomePaths(among: words, named: named, finder)
         }
         let patterns = words.filter { $0.contains("{") && home.name(of: $0) != nil }

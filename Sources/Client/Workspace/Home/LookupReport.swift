@@ -171,11 +171,11 @@ package struct LookupReport: Sendable {
         }
     }
 
-    /// Whether a path exists, and has not just come home from the task; no dot file does that.
+    /// Whether a path exists, and has not just come home from the task.
     private func hasStayed(_ path: String) -> Bool {
         guard let status = Files.status(path) else { return false }
         let start = Lineage.submissionTime(of: task.member?.array ?? task.id) ?? .max
-        return home.isHidden(path) || status.changedNanoseconds < start
+        return status.changedNanoseconds < start
             || status.isDirectory && LocalPath(path).entries.contains(where: hasStayed)
     }
 

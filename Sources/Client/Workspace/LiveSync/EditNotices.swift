@@ -119,7 +119,7 @@ package struct EditNotices {
             let names = Memo.advice.add(keys).map({ String($0.dropFirst(task.count + 1)) }).nonEmpty
         else { return }
         lines.append(
-            "--sync does not bring \(names.abridged), and the task loses that if it moves; to get it, run: "
+            "\(names.abridged) will come when the task ends; to get that now, run: "
                 + HomeNotices.command(for: task))
     }
 

@@ -21,7 +21,8 @@ package final class EditSync: @unchecked Sendable {
     private let user = LocalUser.current
     private var notices = EditNotices()
     /// The state of this command's fetches from one attempt, which `undo` takes back together.
-    private var files: (attempt: Int, rules: SyncedFiles)?
+    private var files: (attempt: Int, session: DownloadSession)?
+    private let rules = SyncedFiles()
 
     /// The shortest pause between two looks at the folder; looking takes at most a twentieth of the time.
     private static let pauseMin: Duration = .milliseconds(200)
@@ -31,7 +32,7 @@ package final class EditSync: @unchecked Sendable {
 
     /// Prepares to sync; `nil` unless this machine has submitted the task with `--sync`.
     package init?(of id: String, _ connection: Connection) {
-        guard let record = SyncRecords()?.record(of: id) else { return nil }
+        guard let record = SyncRecords.record(of: id) else { return nil }
         (self.id, self.record, api) = (id, record, BlobAPI(connection))
         transport = { input in
             try await connection.pinned().exec(
@@ -155,22 +156,22 @@ package final class EditSync: @unchecked Sendable {
         part.files = try await api.connection.outputsSoFar(of: id, rank: nil, below: nil)
         guard try await api.connection.task(id).attempt == task.attempt else { return }
         if part.files?.entries == 0 { part.files = nil }
-        // The home's files come only with the results.
-        part.omission.folders = [.taskHome]
-        var destination = Download.Destination(
+        // The files outside the project come only with the results.
+        part.omission.folders = [.taskHome, .outside]
+        let plan = DownloadPlan(
             path: LocalPath(user.shown(record.folder.top), in: user.folder).path)
-        let rules =
-            files.flatMap { $0.attempt == task.attempt ? $0.rules : nil }
-            ?? SyncedFiles(of: task, into: destination)
-        (files, destination.rounds) = ((task.attempt, rules), rules)
-        let download = Download(.all(patterns: []), of: task, into: destination, api)
+        let session =
+            files.flatMap { $0.attempt == task.attempt ? $0.session : nil }
+            ?? DownloadSession(plan, of: task, rounds: rules)
+        files = (task.attempt, session)
+        let download = Download(of: task, in: session, api)
         rules.settled = nil
         try await download.reader.read(ResultPart(writer: .task, files: checkpoint)) {
-            manifest, source in
+            [rules] manifest, source in
             rules.settled = try FileListing(manifest.tree.digest, from: source)
         }
         defer { record.refresh() }
-        try await withTaskCancellationHandler { [part] in
+        _ = try await withTaskCancellationHandler { [part] in
             try await download.finishing { try await download.merge([part]) }
         } onCancel: {
             download.reader.interruption.note(SIGINT)

@@ -15,13 +15,15 @@ package struct LiveSync: Sendable {
     private static let backoff: Duration = .seconds(10)
 
     private let files: LiveSyncFiles
-    /// The final download, which shares the state of live sync.
+    private let session: DownloadSession
+    /// The final download, which shares the session of live sync.
     package private(set) var ending: FileReturn
     private var api: BlobAPI { ending.api }
 
-    init(_ files: LiveSyncFiles, ending: FileReturn) {
-        (self.files, self.ending) = (files, ending)
-        self.ending.destination.rounds = files
+    init(of task: TaskView, ending: FileReturn) {
+        files = LiveSyncFiles(of: task, patterns: ending.plan.request.patterns)
+        (session, self.ending) = (DownloadSession(ending.plan, of: task, rounds: files), ending)
+        self.ending.session = session
     }
 
     /// Downloads until it is canceled, and returns only when nothing is being written any more.
@@ -61,24 +63,20 @@ package struct LiveSync: Sendable {
 
     /// Downloads the task's newest checkpoint, unless it is already merged.
     func update(to task: TaskView, onlyWithdraws: Bool = false) async -> ClientFailure? {
-        files.heedAttempts(of: task)
-        guard let newest = task.checkpoint, files.lacks(newest), !(onlyWithdraws && files.isEmpty)
+        files.heedAttempts(of: task, in: session)
+        guard let newest = task.checkpoint, files.lacks(newest),
+            !(onlyWithdraws && session.journal.openWriters.isEmpty)
         else { return nil }
-        var destination = ending.destination
-        (destination.comparison, destination.home) = (nil, nil)
-        let download = Download(
-            .all(patterns: ending.patterns), of: task, into: destination, api)
-        var round = ResultPart(writer: .task, files: newest.files, isRound: true)
-        // The home's files come only with the results.
-        if ending.destination.home?.staysInside == false { round.omission.folders = [.taskHome] }
-        let (part, reader) = (round, download.reader)
+        let download = Download(of: task, in: session, api)
+        let part = ResultPart(writer: .task, files: newest.files, isRound: true)
+        let reader = download.reader
         do {
-            try await reporting(code: 125) {
+            _ = try await reporting(code: 125) {
                 try await withTaskCancellationHandler {
                     try await download.finishing {
                         if !onlyWithdraws { try await download.merge([part]) }
-                        try await reader.read(part) { [files] manifest, source in
-                            try files.withdraw(missingFrom: manifest, source, reader)
+                        try await reader.read(part) { [files, session] manifest, source in
+                            try files.withdraw(missingFrom: manifest, source, reader, in: session)
                             if !onlyWithdraws {
                                 try files.noteMerged(newest, of: task, manifest, source)
                             }

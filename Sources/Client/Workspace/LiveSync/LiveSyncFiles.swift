@@ -7,8 +7,6 @@ import Model
 ///
 /// A file that is edited on both sides gets one conflict copy, and what the task removes is backed up.
 final class LiveSyncFiles: Rounds, @unchecked Sendable {
-    let local: LocalMerge
-
     private let task: String
     private let patterns: [String]
     private let namedFolders: [TreePath]
@@ -24,15 +22,11 @@ final class LiveSyncFiles: Rounds, @unchecked Sendable {
     private var conflicts: Set<MergeConflict> = []
 
     /// Creates the state of live sync; `patterns` come from `--download`.
-    init(of task: TaskView, into destination: Download.Destination, patterns: [String]) {
+    init(of task: TaskView, patterns: [String]) {
         (self.task, author, self.patterns) = (task.id, task.id, patterns)
         namedFolders = (task.spec?.checkpointFolders ?? []).compactMap { try? TreePath($0) }.filter
         { !$0.isRoot }
-        local = LocalMerge(of: task, into: destination)
     }
-
-    /// Whether no file has been synced yet.
-    var isEmpty: Bool { local.journal.openWriters.isEmpty }
 
     func lacks(_ checkpoint: CheckpointView) -> Bool { checkpoint.files != merged?.files }
 
@@ -45,7 +39,7 @@ final class LiveSyncFiles: Rounds, @unchecked Sendable {
     /// Starts over if an attempt resumed from a checkpoint older than the synced files.
     ///
     /// The attempt lacks the newer changes, so the synced files are then protected like user edits.
-    func heedAttempts(of view: TaskView) {
+    func heedAttempts(of view: TaskView, in session: DownloadSession) {
         guard let latest = view.attempts.last(where: { $0.began != nil }), latest.token != attempt
         else { return }
         attempt = latest.token
@@ -53,7 +47,7 @@ final class LiveSyncFiles: Rounds, @unchecked Sendable {
             latest.began?.checkpoint.flatMap({ WallTime(api: $0) }).map({ $0 < time }) ?? true
         else { return }
         author = "\(task) \(latest.token)"
-        try? local.changing { local.journal.release(0) }
+        try? session.changing { session.journal.release(0) }
     }
 
     /// Records a checkpoint as merged, and warns of files that its attempt left unfinished (blocking).
@@ -74,45 +68,39 @@ final class LiveSyncFiles: Rounds, @unchecked Sendable {
         if toldAttempts.insert(finding.attempt).inserted { Output.error(finding.line(of: task)) }
     }
 
-    func begin(_ part: ResultPart, _ reader: PartReader) -> Bool { true }
-
-    func adjust(
-        _ options: inout MergeOptions, for part: ResultPart, of view: TaskView, into path: String,
-        _ listing: () throws -> FileListing
-    ) throws -> UInt64? {
-        guard options.scope.subpath.isRoot else { return nil }
-        (options.provenance.lineage.author, options.provenance.lineage.attempt) = (author, 1)
-        options.observer.note = { [note = options.observer.note] in
-            // Every merge skips the same folders, so report them only in the last merge.
-            if case .untouched = $0, !view.isTerminal { return }
-            note($0)
-        }
-        // Each save of a file repeats its conflict.
-        options.observer.conflict = { [self, report = options.observer.conflict] in
-            if conflicts.insert($0).inserted { report($0) }
-        }
+    func rule(for merge: PartMerge) throws -> RoundRule? {
+        guard merge.selection.subpath.isRoot else { return nil }
+        let (view, path) = (merge.task, merge.place.path)
         // Don't filter final outputs: the node has applied the patterns, and added symlink targets.
         let globs =
-            view.outputs?.files == part.files || patterns.isEmpty
+            view.outputs?.files == merge.part.files || patterns.isEmpty
             ? nil : try DownloadGlobs(patterns)
-        let isBackdated = options.policy.editNanoseconds != nil
-        return MergeRound.begin(
-            &options, try listing(), into: path,
+        var rule = RoundRule(
             isWanted: { globs?.matches($0.path, isFolder: $0.kind == .folder) != false },
-            isDue: { view.isTerminal && (isBackdated || !$0.exists(in: path)) })
+            // Every merge skips the same files, so report them only in the last merge.
+            tells: {
+                switch $0 {
+                case .untouched, .withheld: view.isTerminal
+                default: true
+                }
+            })
+        rule.isDue = { view.isTerminal && ($1 || !$0.exists(in: path)) }
+        // Each save of a file repeats its conflict.
+        rule.isNews = { [self] in conflicts.insert($0).inserted }
+        (rule.author, rule.joinsAttempts) = (author, true)
+        return rule
     }
 
-    func end(_ part: ResultPart) { if !part.isRound { local.journal.release(0) } }
-
-    func takeNotice(of task: TaskView, isLast: Bool) -> String? { nil }
+    func settles(_ part: ResultPart) -> Bool { !part.isRound }
 
     /// Takes back the sync of each file that the task has since deleted; blocks the calling thread.
     func withdraw(
-        missingFrom manifest: TreeManifest, _ source: BlobDownloader, _ reader: PartReader
+        missingFrom manifest: TreeManifest, _ source: BlobDownloader, _ reader: PartReader,
+        in session: DownloadSession
     ) throws {
         let listing = try FileListing(manifest.tree.digest, from: source)
-        let options = local.options(for: ResultPart(writer: .task))
-        try local.changing(until: reader.interruption) {
+        let options = session.withdrawal(for: ResultPart(writer: .task))
+        try session.changing(until: reader.interruption) {
             // Delete old files in checkpoint folders outright: backups would fill the disk.
             try MergeRound.withdraw(missingFrom: listing, options, comparesModes: false) { path in
                 !namedFolders.contains { $0.contains(path) }

@@ -1,42 +1,24 @@
-import Console
-import ControlAPI
 import FileTrees
-import Model
 
 /// The records of the tasks that this machine has submitted with `--sync`.
-struct SyncRecords {
-    private let folder: String
-    private let variables = LocalUser.current.variables
-
-    /// How many tasks are remembered; the one that has been idle longest goes first.
-    private static let countMax = 256
-
-    init?() {
-        guard let state = LocalUser.current.statePath else { return nil }
-        folder = "\(state)/sync"
-    }
-
+enum SyncRecords {
     /// Starts the record of a task, before its files are read.
-    func begin(_ task: String, of synced: SyncedFolder) throws {
-        try Files.makeDirectory(folder)
-        let paths = Files.names(in: folder).map { "\(folder)/\($0)" }
-        let ages = paths.map { (Files.status($0)?.modifiedNanoseconds ?? 0, $0) }
-        for (_, path) in ages.sorted(by: >).dropFirst(Self.countMax - 1) { Files.remove(path) }
+    static func begin(_ task: String, of synced: SyncedFolder) throws {
+        guard let path = try TaskRecord(of: task)?.prepare(.sync) else { return }
         var synced = synced
-        synced.environment = variables
-        _ = try SyncRecord(at: "\(folder)/\(task)", of: synced)
+        synced.environment = LocalUser.current.variables
+        _ = try SyncRecord(at: path, of: synced)
     }
 
-    func record(of task: String) -> SyncRecord? {
-        guard TaskID(task) != nil, let record = SyncRecord(at: "\(folder)/\(task)") else {
-            return nil
-        }
-        record.folder.environment = variables
+    static func record(of task: String) -> SyncRecord? {
+        let record = TaskRecord(of: task).flatMap { SyncRecord(at: $0.path(of: .sync)) }
+        record?.folder.environment = LocalUser.current.variables
         return record
     }
 
     /// Lets a retry with the same inputs go on from its task's record.
-    func copy(_ task: String, for retry: TaskID) {
-        try? record(of: task)?.copy(to: "\(folder)/\(retry)")
+    static func copy(_ task: String, for retry: String) {
+        guard let path = try? TaskRecord(of: retry)?.prepare(.sync) else { return }
+        try? record(of: task)?.copy(to: path)
     }
 }

@@ -5,38 +5,24 @@ import Model
 
 /// The rules for fetching from a running task of `--sync`: only news comes, and each fetch is final.
 final class SyncedFiles: Rounds, @unchecked Sendable {
-    let local: LocalMerge
     /// If set, only the versions that this checkpoint has are taken: they were closed, and had stopped changing.
     var settled: FileListing?
 
-    init(of task: TaskView, into destination: Download.Destination) {
-        local = LocalMerge(of: task, into: destination)
-    }
-
-    func begin(_ part: ResultPart, _ reader: PartReader) -> Bool { true }
-
-    func adjust(
-        _ options: inout MergeOptions, for part: ResultPart, of task: TaskView, into path: String,
-        _ listing: () throws -> FileListing
-    ) throws -> UInt64? {
-        guard let tree = options.provenance.synced else { return nil }
-        options.observer.note = { [note = options.observer.note] in
-            // Every fetch skips the same folders; the task's results name them.
-            if case .untouched = $0 { return }
-            note($0)
-        }
-        return MergeRound.begin(
-            &options, try listing(), into: path,
+    func rule(for merge: PartMerge) -> RoundRule? {
+        guard let tree = merge.synced else { return nil }
+        var rule = RoundRule(
             isWanted: { [settled] entry in
                 tree.isNews(entry)
                     && (entry.kind == .folder
                         || settled.map { $0.items[entry.path]?.entry == entry } != false)
-            }, isDue: { _ in true })
+            },
+            // Every fetch skips the same folders; the task's results name them.
+            tells: { if case .untouched = $0 { false } else { true } })
+        rule.isDue = { _, _ in true }
+        return rule
     }
 
-    func end(_ part: ResultPart) { local.journal.release(0) }
-
-    func takeNotice(of task: TaskView, isLast: Bool) -> String? { nil }
+    func settles(_ part: ResultPart) -> Bool { true }
 }
 
 /// Applies what a task of `--sync` has deleted to the local folder.

@@ -14,6 +14,8 @@ struct ArgumentPaths: Sendable {
     let values: [String]
     /// The user's home folder, if paths in it can be uploaded and copied back.
     let userHome: UserHome?
+    /// The paths outside the project and the home whose results come back.
+    var outside = OutsidePaths()
     /// Whether the task may get files from tasks that it depends on.
     var hasParents = false
     /// Whether the task is a Slurm job, which takes the options of `run` only from the project's file.
@@ -149,7 +151,9 @@ struct ArgumentPaths: Sendable {
                 "\(Shell.quoted(path)) lies in the node's cache, so what the task writes there stays on the node"
             return real == cache ? nil : (text, nil, nil)
         }
+        let comesBack = outside.contains(real)
         guard LocalPath(real).type != nil && !isEmpty || isPattern else {
+            guard !comesBack else { return nil }
             // Suggest a name that matches no existing file, however `{}` is filled in.
             let taken = Files.names(in: visible.project.folder)
             let free = ([name] + (1...9).map { "out\($0)-\(name)" }).first { candidate in
@@ -160,7 +164,9 @@ struct ArgumentPaths: Sendable {
                 free
             )
         }
-        let loss = start + "the task will not see it, and what it writes there will not come back; "
+        let loss =
+            start + "the task will not see it"
+            + (comesBack ? "; " : ", and what it writes there will not come back; ")
         let folder = LocalPath(real).type == S_IFDIR ? real : LocalPath(real).parent.path
         if SoftwareView.isFree(folder), !visible.project.top.lies(in: folder),
             home?.lies(in: folder) != true

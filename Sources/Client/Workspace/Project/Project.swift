@@ -68,25 +68,6 @@ package struct Project: Sendable {
         return nil
     }
 
-    /// Whether Slurm's commands send jobs as `client run` does.
-    package var sendsJobs: Bool { file.options["slurm"] != nil }
-
-    /// Whether the nearest `magpie.toml` has the line `slurm = true`, also if it is invalid, or in a task.
-    package static func hasSlurmKey(above folder: String) -> Bool {
-        file(above: folder).flatMap {
-            try? TextFile(path: $0, sizeBytesMax: ProjectFile.sizeBytesMax)
-        }?
-        .lines.contains {
-            $0.text.filter { !$0.isWhitespace && !"\"'".contains($0) }.lowercased()
-                .hasPrefix("slurm=true")
-        } == true
-    }
-
-    /// The path of the nearest `magpie.toml` in or above an absolute folder.
-    package static func file(above folder: String) -> String? {
-        LocalPath(folder).ancestry.map { "\($0)/\(ProjectFile.name)" }.first(where: Files.exists)
-    }
-
     /// The path of `magpie.toml`, relative to the current folder.
     package var path: String { way(to: ProjectFile.name) }
 

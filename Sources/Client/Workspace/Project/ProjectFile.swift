@@ -37,7 +37,7 @@ package struct ProjectFile: Sendable {
         "with": .list, "upload": .list, "download": .list, "home-path": .list,
         "no-home-path": .list,
         "env-file": .list, "follow": .flag, "with-env": .flag, "without-env": .flag,
-        "no-cache": .flag, "slurm": .flag,
+        "no-cache": .flag,
         "pull": .single, "max-parallel": .single, "max-failures": .single,
     ]) { forms, option in
         guard let key = option.projectKey else { return }
@@ -45,6 +45,8 @@ package struct ProjectFile: Sendable {
             option.flag?.valueName == nil
             ? .flag : option.isList || key == "checkpoint" ? .list : .single
     }
+    /// The keys that `client init` of 0.8.0 wrote, and that now choose nothing.
+    private static let retiredKeys: Set = ["checkpoint-outputs", "slurm"]
     static let sizeBytesMax = 256 << 10
 
     init() {}
@@ -83,7 +85,7 @@ package struct ProjectFile: Sendable {
     /// Leaves a key out, as `--no-default` does.
     mutating func remove(_ written: String) throws {
         let key = written.replacing("_", with: "-")
-        guard Self.forms[key] != nil else {
+        guard Self.forms[key] != nil || Self.retiredKeys.contains(key) else {
             throw ClientFailure(run: "--no-default: \(Self.refusal(of: written))")
         }
         options[key] = nil
@@ -170,6 +172,7 @@ package struct ProjectFile: Sendable {
 
     private mutating func add(_ entry: TOMLReader.Entry, in top: String) throws {
         let key = Self.key(of: entry)
+        guard !Self.retiredKeys.contains(key) else { return }
         guard let values = entry.values, let form = Self.forms[key] else {
             throw TOMLReader.Failure(
                 line: entry.line,

@@ -40,10 +40,6 @@ package struct ProjectSetup {
 
             # Files that a task deletes go here too, to .magpie/replaced. `client undo` brings them back.
             delete = true
-            # A job that resumes from --checkpoint also has the other files that it had written.
-            checkpoint-outputs = true
-            # sbatch sends the project too, and squeue brings the files of ended jobs back.
-            slurm = true
             # Tasks may connect to other machines, if the nodes allow that.
             \(line(#"network = "outbound""#, if: !workers.isEmpty && workers.allSatisfy { $0.outbound == true }))
             # Tasks also run on nodes that cannot enforce their limits.
@@ -90,8 +86,7 @@ package struct ProjectSetup {
         let plan = try await plan()
         // Mark the warnings about variables as shown, so that later runs do not repeat them.
         _ = plan.variables?.notices(in: project) { _ in false }
-        let options = project.file.options.filter { $0.key != "slurm" }
-        let defaults = options.sorted { $0.key < $1.key }.flatMap { key, values in
+        let defaults = project.file.options.sorted { $0.key < $1.key }.flatMap { key, values in
             values.flatMap { ["--\(key)", $0] }.nonEmpty ?? ["--\(key)"]
         }
         return try plan.lines(own: project.file.variables)

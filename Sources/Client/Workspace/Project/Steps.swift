@@ -85,7 +85,7 @@ package struct Steps {
 
     /// Adds `--upload-from` dependencies on the `given` parents and their ancestors, oldest first.
     package mutating func expand(_ given: [DependencyView]) async throws -> [DependencyView] {
-        let named = given.filter { $0.upload != nil || $0.condition == nil }
+        let named = given.filter { $0.upload != nil || Self.passesFiles($0.condition) }
         guard !named.isEmpty else { return given }
         user = try? await api.connection.access().name
         let explicit = given.filter { $0.upload != nil }
@@ -116,10 +116,9 @@ package struct Steps {
                         ? "'client cp' brings those here"
                         : "to have those here, run: \(commands.joined(separator: "; "))"))
         }
-        let replaced = Set((missed + implied).filter { $0.condition == nil }.map(\.task))
-        return given.filter {
-            $0.upload == nil && ($0.condition != nil || !replaced.contains($0.task))
-        } + uploads
+        let replaced = Set(
+            (missed + implied).map { DependencyView(task: $0.task, condition: $0.condition) })
+        return given.filter { $0.upload == nil && !replaced.contains($0) } + uploads
     }
 
     /// Warns of the local edits that the files of a retry's parents will hide.
@@ -156,7 +155,8 @@ package struct Steps {
             }
             let task = known[next.task] ?? nil
             if isStep(task) {
-                wanted.insert(next)
+                // An array that has stopped may never have the results of all its chunks.
+                if task?.array == nil || next.condition == nil { wanted.insert(next) }
             } else if task?.spec?.files != nil, named.contains(DependencyView(task: next.task)),
                 !named.contains(where: { $0.task == next.task && $0.upload != nil })
             {
@@ -177,17 +177,22 @@ package struct Steps {
 
     /// The dependencies that supply a task's input files.
     ///
-    /// Each `--upload-from` dependency is kept. Any other parent that must succeed supplies all its
-    /// files.
+    /// Each `--upload-from` dependency is kept. Any other parent that must have ended supplies all
+    /// that it has stored.
     private static func uploads(for dependencies: [DependencyView]) -> [DependencyView] {
         let uploading = Set(dependencies.filter { $0.upload != nil }.map(\.task))
         return dependencies.compactMap {
             let condition = $0.condition == Dependency.Condition.success.name ? nil : $0.condition
-            guard $0.upload != nil || condition == nil && !uploading.contains($0.task) else {
+            guard $0.upload != nil || passesFiles(condition) && !uploading.contains($0.task) else {
                 return nil
             }
             return DependencyView(task: $0.task, condition: condition, upload: $0.upload ?? "")
         }
+    }
+
+    /// Whether a task that waits with this condition starts after its parent's end.
+    private static func passesFiles(_ condition: String?) -> Bool {
+        [nil, Dependency.Condition.any.name, Dependency.Condition.failure.name].contains(condition)
     }
 
     private func isStep(_ task: TaskView?) -> Bool {
@@ -339,6 +344,8 @@ package struct Steps {
             var local = Array("\(project.top)/".utf8) + path.bytes
             if let home, TreePath.taskHome.contains(path) {
                 local = Array(home.utf8) + path.bytes.dropFirst(TreePath.taskHome.bytes.count)
+            } else if TreePath.outside.contains(path) {
+                local = Array(path.bytes.dropFirst(TreePath.outside.bytes.count))
             }
             standings[path] = file.standing(at: local, since: since, origins)
         }

@@ -78,6 +78,13 @@ extension TaskView {
     private static let namedRanksMax = 5
 }
 
+extension OutputsView {
+    /// Whether the node has made a remark with this cause.
+    func has(_ cause: OutputRemark.Cause) -> Bool {
+        remarks?.contains { $0.cause == cause.rawValue } == true
+    }
+}
+
 extension RemarkView {
     private var isFirstInProject: Bool {
         !Memo.advice.add([(try? Project.find())?.key(for: message) ?? message]).isEmpty
@@ -94,7 +101,7 @@ extension RemarkView {
         // The run may well have lacked nothing, so only a person hears of this.
         case .unobserved: isatty(2) != 0 && isFirstInProject
         case .memoryKill, .killedWriter, .strayFiles, .homeFiles, .missingLocale, .processLimit,
-            .dataChanges, .dataCopies, .installs:
+            .dataChanges, .dataCopies, .installs, .outsideFiles, .unmatched, .commit:
             true
         case nil: cause != OutputMarks.unnamedCause
         }

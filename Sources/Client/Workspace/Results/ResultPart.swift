@@ -38,8 +38,10 @@ package struct ResultPart: Sendable {
     /// Whether the program ran to its exit, in which case a part without files means that the
     /// program wrote none.
     var hasExited = false
-    /// Whether a checkpoint stands in for the outputs.
+    /// Whether the files are those of a checkpoint.
     var isCheckpoint = false
+    /// Whether that checkpoint was not asked for, so that later files may have come before it.
+    var standsIn = false
     /// Whether the files are provisional, since `--follow` or live sync brings them during the run.
     var isRound = false
     /// Whether the files are those that were sent to the task.

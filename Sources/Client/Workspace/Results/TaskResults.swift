@@ -46,7 +46,9 @@ struct TaskResults {
             parts = [ResultPart(writer: .task, files: files, isExcerpt: true, isInputs: true)]
         } else if let name = choice.checkpoint {
             take(try task.checkpoint(named: name))
-        } else if choice.runPatterns == nil, task.spec?.files == nil, task.outputs?.files == nil {
+        } else if choice.runPatterns == nil, task.spec?.files == nil, task.outputs?.files == nil,
+            task.array == nil || task.results == nil
+        {
             throw ClientFailure(
                 "task \(task.id) has no files: only a task that is run with --here, --upload or "
                     + "--download has a /work folder")
@@ -56,6 +58,7 @@ struct TaskResults {
             if task.array?.retryOf != nil { retry = try await RetryChunks(task, api.connection) }
         } else if choice.rank ?? 0 == 0, let holder = try task.checkpoint(holding: choice.path) {
             take(holder)
+            parts[0].standsIn = true
         } else {
             try await takeLatest()
         }
@@ -186,6 +189,7 @@ struct TaskResults {
         }
         if let checkpoint, !parts.isEmpty, standsIn(checkpoint, for: parts[0]) {
             replaceFirst(by: checkpoint)
+            parts[0].standsIn = true
         } else if isCopy, parts.first?.writer == .task, let problem {
             throw ClientFailure("task \(task.id) \(problem)")
         }

@@ -23,15 +23,15 @@ struct BackupNotices {
             let index =
                 replaced.firstIndex { Self.areAlike($0.cause, backup.cause) } ?? replaced.count
             if index == replaced.count { replaced.append((backup.cause, NamedFiles())) }
-            replaced[index].files.add(LocalMerge.shown(path), in: backup.folder)
+            replaced[index].files.add(DownloadNotices.shown(path), in: backup.folder)
             if backup.cause == .git { hasGitBackups = true }
         case .evicted(let path, let cause):
             let index = evicted.firstIndex { $0.cause == cause } ?? evicted.count
             if index == evicted.count { evicted.append((cause, NamedFiles())) }
             evicted[index].files.add(user.shown(path))
         case .companions(let others, let path, let folder):
-            let names = others.map(LocalMerge.shown).joined(separator: " and ")
-            companions.add("\(names) with the old \(LocalMerge.shown(path))", in: folder)
+            let names = others.map(DownloadNotices.shown).joined(separator: " and ")
+            companions.add("\(names) with the old \(DownloadNotices.shown(path))", in: folder)
         case .withdrawn(let path, let folder): withdrawn.add(user.shown(path), in: folder)
         case .swept(let path): swept.append(path)
         case .expired(let path): expired.add(user.shown(path))
@@ -57,7 +57,7 @@ struct BackupNotices {
         defer { (replaced, evicted, others, expired) = ([], [], [], NamedFiles()) }
         defer { (withdrawn, companions, swept) = (NamedFiles(), NamedFiles(), []) }
         let gone = swept.filter { Files.status($0) == nil }
-            .reduce(into: NamedFiles()) { $0.add(LocalMerge.shown($1)) }
+            .reduce(into: NamedFiles()) { $0.add(DownloadNotices.shown($1)) }
         let moves: [String?] = [
             companions.text.map {
                 "moved \($0) to \(companions.place), since they do not fit the task's version"

@@ -52,49 +52,40 @@ package struct FileSubmission {
 
     /// What is done with the task's files when it has ended.
     package var fileReturn: FileReturn {
-        var destination = Download.Destination(
-            path: files.apart ?? files.top, isApart: files.apart != nil)
-        if !destination.isApart {
-            (destination.cache, destination.comparison) = (
-                plan.mirrorsFolder ? cache : nil, comparison
-            )
-        }
-        if plain.spec.atHome == true {
-            destination.home =
-                destination.isApart
-                ? HomeTargets(paths: [], staysInside: true) : HomeTargets(paths: plan.homePaths)
+        let patterns = plain.spec.files?.download ?? []
+        var download = DownloadPlan(
+            path: files.apart ?? files.top, request: .all(patterns: patterns),
+            isApart: files.apart != nil, onlyAdds: plain.spec.files == nil)
+        download.home =
+            download.isApart
+            ? HomeTargets(paths: [], staysInside: true) : HomeTargets(plan.landings)
+        if !download.isApart, files.returnsFiles {
+            download.cache = plan.mirrorsFolder ? cache : nil
+            download.compared = LocalComparison.Scope(
+                folder: files.top, patterns: patterns,
+                isWhole: files.here && !request.spec.hasSteps,
+                deletes: plain.spec.delete == true, wasSentInPlace: wasSentInPlace)
         }
         return FileReturn(
-            api: api, isWanted: files.returnsFiles, patterns: plain.spec.files?.download ?? [],
-            destination: destination)
+            api: api, isWanted: files.returnsFiles, plan: download,
+            needsMatches: plain.spec.typedOptions.contains("--download"))
     }
 
     /// Whether `--follow` downloads files while the task runs, even those still being written.
     package var follows: Bool { files.follows }
-
-    private var comparison: LocalComparison? {
-        guard files.returnsFiles else { return nil }
-        return LocalComparison(
-            in: files.top, patterns: plain.spec.files?.download ?? [],
-            isWhole: files.here && !request.spec.hasSteps, deletes: plain.spec.delete == true,
-            wasSentInPlace: wasSentInPlace)
-    }
 
     /// The live sync that downloads files while the task runs; `nil` unless it was enabled.
     package func liveSync(of task: TaskView) -> LiveSync? {
         guard request.spec.desk == true, !follows else { return nil }
         var whole = task
         whole.spec = task.spec ?? request.spec
-        let ending = fileReturn
-        return LiveSync(
-            LiveSyncFiles(of: whole, into: ending.destination, patterns: ending.patterns),
-            ending: ending)
+        return LiveSync(of: whole, ending: fileReturn)
     }
 
     /// Uploads the files and any array entries; the task is created only by `submit`.
     package mutating func upload(caches: @autoclosure () -> UploadCacheFolder?) async throws {
         NamedLinks.add(namedBy: files, plain.spec)
-        if let id = plain.id, HomeRecords()?.record(plan.homePaths, for: id) == false {
+        if let id = plain.id, !plan.landings.save(for: id) {
             Output.notice(
                 "cannot write to ~/.local/state/magpie, so a later 'client cp' will not bring files to your home"
             )
@@ -103,7 +94,7 @@ package struct FileSubmission {
             let folder = plan.syncedFolder(for: plain.spec)
         {
             try await reporting(code: 125) {
-                try await onThread { try SyncRecords()?.begin(id, of: folder) }
+                try await onThread { try SyncRecords.begin(id, of: folder) }
             }
         }
         let top = files.here ? LocalPath(files.top).resolved : nil

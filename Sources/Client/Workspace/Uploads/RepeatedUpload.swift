@@ -44,7 +44,7 @@ extension FileOptions {
             ["--env", "--env-file"].contains(where: spec.typedOptions.contains)
         else { return }
         // The task's variables may name paths in the home, and no client can read their values.
-        mentionedPaths = (HomeRecords()?.paths(of: task) ?? []).map { "\(home)/\($0.name)" }
+        mentionedPaths = HomeRecord(of: task).paths.map { LocalPath($0.name, in: home).path }
     }
 }
 

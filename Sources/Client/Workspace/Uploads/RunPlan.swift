@@ -163,6 +163,8 @@ package struct RunPlan {
                 notices += home.paths.notices(in: home.home)
                 visible.add(home.paths, in: home.home)
                 notices += try uploads.add(home.paths, for: spec)
+                uploads.landings = HomeRecord(
+                    paths: home.paths.all + home.outside.all, home: home.home.real)
                 leftBehind.homeOption = { [visible] in
                     HomePaths.option(for: $0, in: home.home, visible)
                 }
@@ -196,13 +198,13 @@ package struct RunPlan {
             spec.localWatched = LookupMemo(of: project).watchedFolders(in: home.home)
         }
         spec.homePaths = home?.paths.all.map(\.name).nonEmpty
+        spec.outsidePaths = home?.outside.names.nonEmpty
         // With patterns, a renamed file would go here without its new name coming back.
         if project.file.deletes, !files.noDelete, files.apart == nil, files.download.isEmpty {
             spec.delete = true
         }
-        let generation = HomeRecords()?.cacheGeneration(
-            of: project, isCleared: files.clearsCache)
-        if home != nil, !files.noCache { spec.cacheGeneration = generation ?? 0 }
+        let generation = project.cacheGeneration(isCleared: files.clearsCache)
+        if home != nil, !files.noCache { spec.cacheGeneration = generation }
         guard project.top != TaskFiles.directory,
             let obstacle = obstacle(toPathOf: project, onNodes: onNodes)
         else { return }
@@ -280,7 +282,8 @@ package struct RunPlan {
         arguments = ArgumentPaths(
             visible: visible, plan: uploads, home: shell["HOME"],
             hasCache: spec.cacheGeneration != nil, values: values,
-            userHome: home?.home, hasParents: given.dependencies != nil)
+            userHome: home?.home, outside: home?.outside ?? OutsidePaths(),
+            hasParents: given.dependencies != nil)
     }
 
     /// Warnings about what a project's task will lack; call after the files have been walked.
@@ -358,7 +361,7 @@ package struct RunPlan {
             }
         }
         let landings =
-            (uploads.project.map { [$0.top] } ?? []) + (home?.paths.all.map(\.real) ?? [])
+            (uploads.project.map { [$0.top] } ?? []) + uploads.landings.paths.map(\.real)
         fields += landings.map { ("Results to", Shell.quoted($0)) }
         let software = uploads.software?.software ?? .init()
         let needs = [software.architecture].compactMap { $0 } + software.systemFiles

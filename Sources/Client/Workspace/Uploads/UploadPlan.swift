@@ -27,6 +27,8 @@ package struct UploadPlan: Sendable {
     private(set) var notices: [String] = []
     /// The paths in the user's home that are sent with the task and copied back.
     private(set) var homePaths: [HomePath] = []
+    /// The places outside the project that results may go to.
+    var landings = HomeRecord()
 
     /// The folder in `/work` that holds an uploaded program if another upload already occupies the
     /// program's normal path.
@@ -81,8 +83,8 @@ package struct UploadPlan: Sendable {
             if !sources.contains(source) { sources.append(source) }
         }
         for index in sources.indices { sources[index].omittedPaths = takenPaths }
-        // Don't upload `.magpie-home`, which `client cp` may have left in the project.
-        if project != nil { sources[0].omittedPaths.append(.taskHome) }
+        // Don't upload `.magpie-home` and `.magpie-root`, which `client cp` may have left in the project.
+        if project != nil { sources[0].omittedPaths += [.taskHome, .outside] }
         sources = try RepositoryUpload.completing(
             sources + repositories(), environment: ProcessInfo.processInfo.environment,
             comesBack: (spec.files?.download ?? []).contains(where: FileSelection.namesGit))

@@ -60,7 +60,7 @@ extension OutputsView {
         var remarks = ChunkRemarks(of: array)
         results.forEach(below: task.state.isTerminal ? .max : ResultPage.chunkCount) { chunk in
             remarks.add(chunk.outputs, of: chunk.number)
-            guard task.spec.files != nil else { return }
+            guard task.spec.mayHaveOutputs else { return }
             if let cause = chunk.outputs.failure {
                 unstored = unstored ?? (chunk.number, cause, 0)
                 unstored?.count += 1

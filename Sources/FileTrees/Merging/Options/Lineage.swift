@@ -24,6 +24,9 @@ package struct Lineage {
     /// The task that wrote the tree.
     var task: String { group ?? author }
 
+    /// The author, and the tasks whose appended lines its files may have; a schedule's runs each begin again.
+    var appenders: [String] { [author] + ancestors.filter { $0 != schedule?.id } }
+
     /// Whether a local file has not changed since the first submission.
     func isOld(_ local: FileStatus) -> Bool { local.isUnchanged(since: submittedNanoseconds) }
 }

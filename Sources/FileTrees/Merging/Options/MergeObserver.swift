@@ -12,6 +12,9 @@ package struct MergeObserver {
     package var progress: (TreeProgress) -> Void = { _ in }
     /// Whether to abort the merge; polled for each entry, and about once per MiB.
     package var isCanceled: () -> Bool = { false }
+
+    /// Hears nothing.
+    package init() {}
 }
 
 /// An entry that was saved beside a conflicting local one; its paths are not escaped.
@@ -43,6 +46,8 @@ package struct MergeConflict: Hashable, Sendable {
     package var savedAs: String
     /// Why the local entry was kept.
     package var reason: Reason
+    /// The path in the tree, if the entry is a file and the local one is another task's or member's result.
+    package var clash: TreePath?
 }
 
 /// A note for the user about something that a merge did or skipped.
@@ -71,6 +76,8 @@ package enum MergeNote: Hashable, Sendable {
     case grown(store: String, sizeBytes: UInt64)
     /// A local file stays, because a later step wrote it; this task's version is in `keptIn`.
     case outdated(String, keptIn: String)
+    /// A local file stays, and the task's differing version was not written anywhere.
+    case withheld(String, TreePath, Sparing)
     /// The tree's entries at this path were skipped, to protect a local folder such as a venv.
     case untouched(String, LocalOnlyFolder, TreePath)
     /// The tree's entry was not written, because its path goes through a local symlink that points
@@ -94,7 +101,7 @@ package enum BackupCause: Hashable, Sendable {
     case history
     /// The task has changed Git's `HEAD`, a branch or the stash.
     case git
-    /// Two runs of a schedule have each appended to the file that was sent.
+    /// Two runs of a schedule have each extended the file that was sent, and not by whole lines.
     case diverged
     case unkept(KeepingObstacle)
 }

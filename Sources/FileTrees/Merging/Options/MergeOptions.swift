@@ -15,6 +15,15 @@ package struct MergeOptions {
 
     /// Creates options that merge the whole tree and replace no local file.
     package init() {}
+
+    /// Puts the options together from their parts.
+    package init(
+        scope: MergeScope, provenance: Provenance, policy: MergePolicy, records: MergeRecords,
+        observer: MergeObserver
+    ) {
+        (self.scope, self.provenance, self.policy) = (scope, provenance, policy)
+        (self.records, self.observer) = (records, observer)
+    }
 }
 
 /// Which entries of a tree are merged, and which local names they get.
@@ -42,6 +51,9 @@ package struct MergeScope {
     /// The folder that gets `.magpie/replaced`, and the destination's path below it; by default the
     /// destination itself.
     package var backups: (folder: String, names: [String])?
+
+    /// Selects the whole tree.
+    package init() {}
 }
 
 /// What is known of how a tree came about.
@@ -58,10 +70,25 @@ package struct Provenance {
     package var isPartial = false
     /// Whether the task has changed Git's `HEAD`, a branch or the stash, and its `.git` stays behind.
     package var hasChangedGit = false
-    /// The task's inputs; needed only for the run of a schedule.
+    /// Whether the task has ended and stored this tree, so that no later version of a file follows.
+    package var isFinal = true
+    /// Whether a checkpoint stands in for the outputs, and so may be older than what has come.
+    package var mayBeOlder = false
+    /// The task's inputs, if its files began as those.
     package var sent: SentFiles?
     /// What the folder has exchanged with the task, if that has `--sync`.
     package var synced: SyncedTree?
+
+    /// Describes the final tree of an unknown author.
+    package init() {}
+}
+
+/// Which local files a result does not replace, although their history would allow it.
+package enum Sparing: Hashable, Sendable {
+    /// Those that the task was not sent, unless they are compiled.
+    case unsent
+    /// All that have not come from this task or one that it continues.
+    case all
 }
 
 /// What a merge may do in the user's folder, and what it must spare.
@@ -78,10 +105,15 @@ package struct MergePolicy {
     /// Whether the user explicitly requested the symlink at this real path; only then may the merge
     /// follow it out of the destination.
     package var isNamedLink: (String) -> Bool = { _ in false }
+    /// Which local files stay at a path of the tree; the task's version then remains in the cluster.
+    package var sparing: (TreePath) -> Sparing? = { _ in nil }
     /// The mtime of a local edit made after the upload; merged files get earlier mtimes.
     package var editNanoseconds: Int64?
     /// The rule that a test has broken on purpose.
     package var mutation: MergeRule?
+
+    /// Forces nothing, and follows no link out of the destination.
+    package init() {}
 }
 
 /// The records of local files that a merge reads and brings up to date.
@@ -95,6 +127,8 @@ package struct MergeRecords {
     package var journal = ChangeJournal()
     /// Finds what earlier sweeps have left beside their files.
     package var memberCopies = MemberCopies()
+    /// What the download has added to files that several tasks or members have extended.
+    package var appends = AddedEnds()
     /// Collects the written entries for a later flush to disk.
     package var unsynced: UnsyncedWrites?
     /// Records what the task wrote; set if the destination is the folder that was uploaded.
@@ -104,4 +138,7 @@ package struct MergeRecords {
     /// A local file that differs from its cached stamp counts as changed. The files that the merge
     /// writes are added to the cache.
     package var cache: UploadCache?
+
+    /// Records that last only as long as the merge.
+    package init() {}
 }

@@ -16,8 +16,13 @@ final class EntryFacts: MergeFacts {
     private(set) lazy var isOpenForWriting = finder.isOpenForWriting(incoming.target)
     private(set) lazy var hasDiverged =
         status.map { finder.origins.isFromEarlierRun(than: finder.provenance.lineage, $0) } == true
-        && finder.provenance.sent?.isExtended(at: path, by: [incoming.target, incoming.temporary])
-            == true
+        && finder.provenance.sent?.size(at: path, extendedBy: incoming) ?? .max
+            < status?.sizeBytes ?? 0
+    private(set) lazy var ends =
+        finder.provenance.isFinal && incoming.endsLine && !isOpenForWriting
+        ? finder.provenance.sent?.size(at: path, extendedBy: incoming).flatMap {
+            AppendedEnds(of: incoming, after: $0)
+        } : nil
 
     private let incoming: IncomingEntry
     private let finder: FactFinder
@@ -49,10 +54,37 @@ final class EntryFacts: MergeFacts {
 
     var bringsRows: Bool { path.holdsRows(sizeBytes: incoming.new.sizeBytes) }
 
+    var addsUp: Bool { ends != nil }
+
+    var isOthersResult: Bool {
+        guard let status, finder.origins.isFinal(status) else { return false }
+        return switch local.origin {
+        case .sibling: true
+        case .download: local.hasChanged
+        case .ancestor: finder.origins.isFromEarlierRun(than: finder.provenance.lineage, status)
+        default: false
+        }
+    }
+
+    var sparing: Sparing? {
+        if let main = path.mainFile, let cause = finder.withheld[main] { return cause }
+        guard status != nil, let sparing = finder.policy.sparing(path), !local.isForced,
+            !local.origin.isThisTask, local.origin != .ancestor
+        else { return nil }
+        return sparing == .all || isUnseen ? sparing : nil
+    }
+
     var hasChangedGit: Bool { finder.provenance.hasChangedGit }
 
     /// Whether the task has neither written the local file nor been sent it.
     var isUnsent: Bool { !local.origin.isThisTask && status.map(finder.origins.wasSent) == false }
+
+    /// Whether the local file was left out of the upload, and might have changed the task's version.
+    ///
+    /// A build does not depend on its old output.
+    var isUnseen: Bool {
+        isUnsent && !local.hasChanged && local.origin != .ancestor && !incoming.isCompiled
+    }
 
     var isUnsentJournal: Bool {
         path.holdsRows(sizeBytes: status?.sizeBytes ?? 0) && isUnsent && set != nil

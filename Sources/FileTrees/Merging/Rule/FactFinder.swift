@@ -2,7 +2,10 @@
 final class FactFinder {
     let history: LocalHistory
     let provenance: Provenance
+    let policy: MergePolicy
     let origins: FileOrigins
+    /// The files whose versions were left in the cluster, which their journals must follow.
+    var withheld: [TreePath: Sparing] = [:]
 
     private let scope: MergeScope
     private let round: MergeRound?
@@ -14,7 +17,7 @@ final class FactFinder {
 
     init(_ options: MergeOptions, cache: CacheUpdate?) {
         (history, origins) = (LocalHistory(options), options.records.origins)
-        (provenance, scope) = (options.provenance, options.scope)
+        (provenance, scope, policy) = (options.provenance, options.scope, options.policy)
         (round, self.cache) = (options.round, cache)
     }
 
@@ -43,6 +46,11 @@ final class FactFinder {
         let repeated = work == .input ? work : .repeated
         guard let status else { return (Standing(.absent), isCarried(entry) ? repeated : work) }
         let local = standing(of: status)
+        if provenance.mayBeOlder, local.origin.isThisTask, !local.isForced, status.kind == .file,
+            status.modifiedNanoseconds > incoming.treeNanoseconds
+        {
+            return (Standing(.laterStep, hasChanged: true), work)
+        }
         if let synced = provenance.synced {
             let known = synced.standing(of: status, at: entry.path, isForced: local.isForced)
             if synced.hasCome(incoming.version, at: entry.path) {

@@ -63,8 +63,15 @@ protocol MergeFacts {
     /// Whether the task has changed Git's `HEAD`, a branch or the stash.
     var hasChangedGit: Bool { get }
 
+    /// Why the local file must stay whatever its history, or why a withheld database's journal must not come.
+    var sparing: Sparing? { get }
+    /// Whether the local file is the final result of another member, or of a task that this one has not seen.
+    var isOthersResult: Bool { get }
+
     // MARK: Costly facts
 
+    /// Whether both versions are the file that was sent, followed by whole lines.
+    var addsUp: Bool { get }
     /// Whether the task's version is one that `--sync` has sent, or that the user has had before an edit.
     var isEcho: Bool { get }
     /// Whether both versions have the same content.

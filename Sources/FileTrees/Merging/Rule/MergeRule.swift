@@ -5,7 +5,7 @@ import Model
 /// Each case names a rule, and as a mutation makes that rule give a wrong action. Decision 121 lists them.
 package enum MergeRule: MutationSwitch {
     case current, notWritten, absent, sibling, superseded, changed, known, other, git, diverged,
-        echo
+        echo, appended, spared
 
     /// What a task may do to a local file, going by that file's history alone.
     enum Claim {
@@ -27,6 +27,10 @@ package enum MergeRule: MutationSwitch {
         case backUpResult
         /// The local file stays, and the task's version is saved as `NAME.task`.
         case saveBeside(MergeConflict.Reason)
+        /// The local file stays, and the task's version is left in the cluster.
+        case withhold(Sparing)
+        /// The local file gets the lines that the task has appended, unless it has them.
+        case addUp
         /// The task's version takes the name, and `undo` can bring a local file back.
         case write
         /// The local file moves to `.magpie/replaced`, and the task's version takes its name.
@@ -44,6 +48,8 @@ package enum MergeRule: MutationSwitch {
         throws(FileTreeError) -> Action
     {
         if facts.isEcho, !mutation.isOn(.echo) { return .stay }
+        let sparing = mutation.isOn(.spared) ? nil : facts.sparing
+        if let sparing, facts.local.origin == .absent { return .withhold(sparing) }
         if facts.followsDatabase { return .saveBeside(.setInUse) }
         let isWritten = facts.work == .written
         let claim = claim(on: facts.local, isWritten: isWritten, mutation: mutation)
@@ -53,14 +59,22 @@ package enum MergeRule: MutationSwitch {
         }
         if let clash = facts.kindClash {
             guard isWritten else { return .stay }
+            if let sparing { return .withhold(sparing) }
             guard claim.writes, facts.mayChangeKind else { return .saveBeside(clash) }
         }
         if claim == .none, !isWritten { return .stay }
+        // Equal versions add up too: each member has appended its own line.
+        if isWritten, sparing == nil, facts.isOthersResult, !facts.local.isForced,
+            !mutation.isOn(.appended), facts.addsUp
+        {
+            return .addUp
+        }
         if try facts.isEqual(), !(claim.writes && facts.displacesJournals),
             !mutation.isOn(.current)
         {
-            return claim.writes && isWritten ? .adopt : .confirm
+            return claim.writes && isWritten && sparing != .all ? .adopt : .confirm
         }
+        if let sparing { return isWritten ? .withhold(sparing) : .stay }
         return switch claim {
         // The later step may have seen the version of another parent or member instead.
         case .none: .backUpResult

@@ -2,25 +2,33 @@
 package final class SentFiles {
     private let open: () throws -> (listing: FileListing, source: any BlobSource)
     private lazy var inputs = try? open()
+    /// It has the latest blob, which the next member's version is likely to need again.
+    private var reader: ItemReader?
 
     /// Reads the inputs through `open`, on first use.
     package init(_ open: @escaping () throws -> (listing: FileListing, source: any BlobSource)) {
         self.open = open
     }
 
-    /// Whether each of `files` is the file that was sent at `path`, followed by more.
-    func isExtended(at path: TreePath, by files: [LocalFile]) -> Bool {
-        let opened = files.compactMap { $0.folder.file.openFile(FileName($0.name)) }
+    /// The size of the file that was sent at `path`, if the local version begins with it, and the incoming one adds to it.
+    func size(at path: TreePath, extendedBy incoming: IncomingEntry) -> UInt64? {
         guard let (listing, source) = inputs, let item = listing.items[path],
-            item.entry.kind == .file,
-            opened.count(where: { $0.status?.sizeBytes ?? 0 > item.entry.sizeBytes }) == files.count
-        else { return false }
-        var (reader, offset) = (ItemReader(source), UInt64(0))
-        return item.extents.allSatisfy { extent in
+            item.entry.kind == .file, (try? incoming.new.writeMatched()) != nil
+        else { return nil }
+        let opened = [incoming.target, incoming.temporary].compactMap {
+            $0.folder.file.openFile(FileName($0.name))
+        }
+        let sizes = opened.compactMap(\.status?.sizeBytes)
+        guard sizes.count == 2, sizes[0] >= item.entry.sizeBytes, sizes[1] > item.entry.sizeBytes
+        else { return nil }
+        var offset: UInt64 = 0
+        let isExtended = item.extents.allSatisfy { extent in
             defer { offset += UInt64(extent.length) }
-            guard let bytes = try? reader.content(of: .init(entry: item.entry, extents: [extent]))
+            if reader == nil { reader = ItemReader(source) }
+            guard let bytes = try? reader?.content(of: .init(entry: item.entry, extents: [extent]))
             else { return false }
             return opened.allSatisfy { $0.holds(bytes[...], at: offset) }
         }
+        return isExtended ? item.entry.sizeBytes : nil
     }
 }

@@ -1,9 +1,8 @@
-// Each walk of the folder compares the members' files with the previous walk. A file counts as
-// overwritten when it no longer starts with its earlier content, so appending is allowed.
+// Each walk of the folder looks for a file that has changed since the previous walk.
 //
 // inotify would avoid the walks, but its instances are few, and shared with the daemon.
 #define _GNU_SOURCE
-#include "overwrites.h"
+#include "results.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -15,17 +14,11 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "frames.h"
-
 enum {
-    // The file table's size. Files are ignored once it is 3/4 full, or if deeper than `depth_max`.
+    // The file table's size. Once it is 3/4 full, further files are known by their times alone.
     slot_count = 1 << 14,
     file_count_max = slot_count / 4 * 3,
     depth_max = 32,
-    // The bytes compared at each end of a file.
-    sample_size = 32 << 10,
-    // Must equal `ChunkLog.overwrittenMax`.
-    found_count_max = 64,
     // The time budget for walks is `allowance_ns` plus 1/`time_share` of the chunk's run time.
     allowance_ns = 100 * 1000 * 1000,
     time_share = 10,
@@ -33,15 +26,11 @@ enum {
 
 struct file {
     uint64_t path_hash;  // 0 in a free slot
-    uint64_t sample_hash;
     int64_t size, changed_ns;
-    bool is_overwritten;
 };
 
 static struct file files[slot_count];
 static int file_count;
-static char found[found_count_max][overwritten_path_size_max + 1];
-static int found_count;
 
 static const char *folder = "";
 static char **patterns;
@@ -60,27 +49,10 @@ static int64_t read_clock(clockid_t clock) {
     return nanoseconds(time);
 }
 
-static uint64_t hash(uint64_t value, const char *bytes, ssize_t size) {
-    for (ssize_t index = 0; index < size; index++) value = (value ^ (unsigned char)bytes[index]) * 0x100000001B3;
+static uint64_t hash(const char *text) {
+    uint64_t value = 0xCBF29CE484222325;
+    for (; *text != 0; text++) value = (value ^ (unsigned char)*text) * 0x100000001B3;
     return value;
-}
-
-static const uint64_t hash_start = 0xCBF29CE484222325;
-
-// Hashes both ends of a file's first `size` bytes.
-static uint64_t sample(int descriptor, int64_t size) {
-    static char bytes[sample_size];
-    int64_t head = size < sample_size ? size : sample_size;
-    int64_t tail = size - head < sample_size ? size - head : sample_size;
-    uint64_t value = hash(hash_start, bytes, pread(descriptor, bytes, (size_t)head, 0));
-    return tail == 0 ? value : hash(value, bytes, pread(descriptor, bytes, (size_t)tail, size - tail));
-}
-
-static bool has_lost_content(const struct file *file, int descriptor, const struct stat *status) {
-    if (status->st_size < file->size) return true;
-    // Samples miss a large file's middle, so any same-size change counts as an overwrite.
-    bool is_rewritten = status->st_size == file->size && nanoseconds(status->st_ctim) != file->changed_ns;
-    return (is_rewritten && file->size > 2 * sample_size) || sample(descriptor, file->size) != file->sample_hash;
 }
 
 // Counts the changed file at `path` as a result if a pattern matches; SQLite's -wal files always
@@ -92,30 +64,18 @@ static void count_as_result(void) {
         if (fnmatch(*pattern, path, FNM_LEADING_DIR) == 0) result = result_found;
 }
 
-static void compare(int parent, const char *name, const struct stat *status) {
-    uint64_t path_hash = hash(hash_start, path, (ssize_t)strlen(path)) | 1;
+static void compare(const struct stat *status) {
+    uint64_t path_hash = hash(path) | 1;
     size_t slot = (path_hash >> 1) % slot_count;
     while (files[slot].path_hash != 0 && files[slot].path_hash != path_hash) slot = (slot + 1) % slot_count;
     struct file *file = &files[slot];
-    bool is_known = file->path_hash != 0;
+    bool is_known = file->path_hash != 0, is_followed = is_known || file_count < file_count_max;
     int64_t changed_ns = nanoseconds(status->st_ctim);
-    // A file changed in the same clock tick as the last walk may keep its ctime, so recheck it.
-    bool is_unchanged = changed_ns == file->changed_ns && changed_ns < last_walk_began_ns;
-    bool is_followed = is_known ? !file->is_overwritten : file_count < file_count_max;
     if (is_followed ? changed_ns != file->changed_ns || status->st_size != file->size : changed_ns >= last_walk_began_ns)
         count_as_result();
-    if (!is_followed || is_unchanged) return;
-    int descriptor = openat(parent, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-    if (descriptor < 0) return;
-    if (is_known && has_lost_content(file, descriptor, status)) {
-        file->is_overwritten = true;
-        count_as_result();
-        if (found_count < found_count_max && strlen(path) < sizeof *found) strcpy(found[found_count++], path);
-    } else {
-        file_count += !is_known;
-        *file = (struct file){path_hash, sample(descriptor, status->st_size), status->st_size, changed_ns, false};
-    }
-    close(descriptor);
+    if (!is_followed) return;
+    file_count += !is_known;
+    *file = (struct file){path_hash, status->st_size, changed_ns};
 }
 
 // Mounted volumes are skipped: they are not outputs, and may be large.
@@ -142,7 +102,7 @@ static void walk(int parent, const char *name, size_t size, int depth) {
             continue;
         strcpy(path + size, entry->d_name);
         if (S_ISREG(status.st_mode) && nanoseconds(status.st_ctim) >= watch_began_ns) {
-            compare(descriptor, entry->d_name, &status);
+            compare(&status);
         } else if (S_ISLNK(status.st_mode) && nanoseconds(status.st_ctim) >= last_walk_began_ns) {
             count_as_result();
         } else if (S_ISDIR(status.st_mode) && depth < depth_max && !is_mount_point(descriptor, entry->d_name)) {
@@ -162,7 +122,7 @@ void watch_folder(const char *watched, char **wanted) {
     last_walk_began_ns = watch_began_ns = read_clock(CLOCK_REALTIME_COARSE);
 }
 
-enum result look_for_overwrites(bool is_due) {
+enum result look_for_results(bool is_due) {
     int64_t now_ns = read_clock(CLOCK_REALTIME_COARSE);
     if (folder[0] == 0 || (!is_due && spent_ns > allowance_ns + (now_ns - watch_began_ns) / time_share))
         return result_unknown;
@@ -172,8 +132,4 @@ enum result look_for_overwrites(bool is_due) {
     spent_ns += read_clock(CLOCK_PROCESS_CPUTIME_ID) - before_ns;
     last_walk_began_ns = now_ns;
     return result;
-}
-
-void log_overwrites(void) {
-    for (int index = 0; index < found_count; index++) log_overwritten(found[index]);
 }

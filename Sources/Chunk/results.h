@@ -1,4 +1,4 @@
-// Notices when a member overwrites a file that an earlier member of the chunk wrote, or leaves no result.
+// Notices when a member leaves nothing that --download matches.
 #pragma once
 #include <stdbool.h>
 
@@ -9,7 +9,4 @@ void watch_folder(const char *path, char **patterns);
 enum result { result_unknown, result_none, result_found };
 
 // Scans the folder after a member. Unless `is_due`, skips the scan when over the time budget.
-enum result look_for_overwrites(bool is_due);
-
-// Logs the overwritten paths.
-void log_overwrites(void);
+enum result look_for_results(bool is_due);

@@ -1,0 +1,51 @@
+import Console
+import ControlAPI
+import Glibc
+import Model
+
+/// Finds the paths outside the project and the home that a command names; what is written there comes back.
+struct OutsidePaths: Sendable {
+    private(set) var all: [HomePath] = []
+    /// The paths for the spec: those that end with a slash exist in the task from the start.
+    private(set) var names: [String] = []
+
+    /// The folders that hold no results.
+    private static let temporaryFolders = ["/tmp", "/var/tmp", "/run"]
+
+    init() {}
+
+    /// Selects among a command's words; `taken` are the folders that the task gets in another way.
+    init(among words: [String], _ visible: VisiblePaths, home: UserHome, taken: [String]) {
+        for word in words where all.count < TaskSpec.homePathsMax {
+            let text = VisiblePaths.path(in: word)
+            guard text.isAbsolutePath || text.hasPrefix("../"), !text.contains(":/") else {
+                continue
+            }
+            let whole = LocalPath(HomePathFinder.joining(text, to: visible.project.folder))
+            let literal = whole.names.prefix {
+                whole.type != nil || !$0.contains(where: "{*?[$".contains)
+            }
+            let name = "/" + literal.joined(separator: "/")
+            guard !literal.contains(".."), home.name(of: name) == nil,
+                !Self.temporaryFolders.contains(where: name.lies),
+                !all.contains(where: { $0.name == name }),
+                let real = visible.missing(name), !home.real.lies(in: real),
+                !real.lies(in: home.real),
+                !taken.contains(where: { real.lies(in: $0) || $0.lies(in: real) }),
+                !visible.project.top.lies(in: real), !visible.project.top.hasPrefix(name + " "),
+                [nil, S_IFREG, S_IFDIR].contains(LocalPath(real).type)
+            else { continue }
+            all.append(HomePath(name: name, real: real))
+            // A folder with content is not sent, and an empty one in its place would look like no data.
+            let isFilledIn = whole.names.dropFirst(literal.count).first?.contains(
+                where: "{$".contains)
+            let isMade =
+                LocalPath(real).type == S_IFDIR
+                && (isFilledIn == true || LocalPath(real).entries.isEmpty)
+            names.append(name + (isMade ? "/" : ""))
+        }
+    }
+
+    /// Whether what a task writes at this real path comes back.
+    func contains(_ real: String) -> Bool { all.contains { real.lies(in: $0.real) } }
+}

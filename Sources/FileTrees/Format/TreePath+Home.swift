@@ -1,0 +1,48 @@
+import Model
+
+/// The paths in a task's trees that stand for files outside its project.
+extension TreePath {
+    /// The folder in a task's inputs and outputs that stands for the submitter's home directory.
+    package static let taskHome = TreePath(unchecked: Array(TaskFiles.homeFolder.utf8))
+    /// The folder in a task's outputs that stands for `/`.
+    package static let outside = TreePath(unchecked: Array(TaskFiles.outsideFolder.utf8))
+
+    /// Parts of the names that programs give to what they can make again, or keep only as a diary.
+    private static let traces = ["cache", "history", "-hsts", "lesshst", "viminfo"].map {
+        Array($0.utf8)
+    }
+
+    /// Whether the path lies in `taskHome` or in `outside`.
+    package var isBeyondProject: Bool {
+        Self.taskHome.contains(self) || Self.outside.contains(self)
+    }
+
+    /// The path for messages: from `~` if it lies in `taskHome`, and from `/` in `outside`.
+    package var shownFromHome: String {
+        if let rest = relative(to: .outside) { return "/\(rest)" }
+        guard Self.taskHome.contains(self) else { return description }
+        return "~" + String(decoding: bytes.dropFirst(Self.taskHome.bytes.count), as: UTF8.self)
+    }
+
+    /// Whether a name begins with a dot, as those of settings and caches do.
+    package var isHidden: Bool {
+        names.dropFirst(isBeyondProject ? 1 : 0).contains { $0.first == .dot }
+    }
+
+    /// Whether a path in `taskHome` is no result: bytecode, or a cache or a history below a dot name.
+    ///
+    /// The last name must end that way, since `cache.db` or `history.csv` may well hold results.
+    package var isTraceInHome: Bool {
+        let below = names.dropFirst().drop { $0.first != .dot }.map { $0.map { $0 | 0x20 } }
+        return isBytecode
+            || Self.traces.contains { trace in
+                below.dropLast().contains { $0.contains(trace) }
+                    || below.last.map { Array($0.suffix(trace.count)) } == trace
+            }
+    }
+
+    /// Whether the path is one of the `named` ones, lies in it, or only adds an ending such as `.csv`.
+    package func belongs(toAnyOf named: [TreePath]) -> Bool {
+        named.contains { bytes.starts(with: $0.bytes) }
+    }
+}
