@@ -1,3 +1,4 @@
+import Foundation
 import Model
 import Testing
 
@@ -76,6 +77,18 @@ import Testing
         catalog.apply(census.roll, fillsIn: true)
         #expect(catalog.entries.isEmpty && catalog.problems.joined().contains("--mode=csv"))
         #expect(DriverReport.uuids(inListing: "GPU 0: Orin (nvgpu) (UUID: 3e9f)") == ["3e9f"])
+    }
+
+    @Test(arguments: [("busy", ["ray::<lambda>", "python3"]), ("other-pid-namespace", [])])
+    func `the report of a real card is read`(file: String, programs: [String]) throws {
+        let path = URL(
+            filePath: "../Scenarios/Setup/h200-\(file).xml", relativeTo: URL(filePath: #filePath))
+        let report = DriverReport(try String(contentsOf: path, encoding: .utf8), code: 0)
+        let card = try #require(report.cards.first)
+        #expect(card.model == "H200" && card.memoryBytes == 143_771 << 20)
+        #expect(card.usedBytes == 5_147 << 20 && card.reservedBytes == 616 << 20)
+        #expect(card.processes.map(\.name) == programs)
+        #expect(!card.isSliced && !card.isExclusive && !card.sharesMemory && !card.needsReset)
     }
 
     @Test func `a process that only draws does not count`() {

@@ -70,7 +70,7 @@ package struct DriverReport: Equatable, Sendable {
                 if let found = Card(card, processes) { cards.append(found) }
             case "/process_info": if let found = Process(process) { processes.append(found) }
             case _ where tag.first == "/": break
-            case _ where path.contains("process_info"): process[String(tag)] = text
+            case _ where path.contains("process_info"): process[String(tag)] = Self.unescaped(text)
             default: card[path.dropFirst(2).joined(separator: "/")] = text
             }
         }
@@ -79,6 +79,11 @@ package struct DriverReport: Equatable, Sendable {
         failure =
             lines.first.flatMap { $0.hasPrefix("<") ? nil : $0 }
             ?? "nvidia-smi names no device node (exit code \(code))"
+    }
+
+    private static func unescaped(_ text: String) -> String {
+        [("&lt;", "<"), ("&gt;", ">"), ("&quot;", "\""), ("&apos;", "'"), ("&amp;", "&")]
+            .reduce(text) { $0.replacing($1.0, with: $1.1) }
     }
 
     /// The UUIDs of the cards in the output of `nvidia-smi -L`.
