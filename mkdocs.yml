@@ -112,6 +112,7 @@ nav:
       - Docs/Reference/Data.md
       - Docs/Reference/Schedules.md
       - Docs/Reference/Slurm.md
+      - Docs/Reference/Sync.md
       - Docs/Reference/Tasks.md
       - Docs/Reference/Updates.md
       - Docs/Reference/Upgrading.md

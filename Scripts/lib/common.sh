@@ -93,7 +93,7 @@ note_failed_tests() {
 #
 # It knows the lines of Swift Testing, of a crash, of pytest and of `check` in harness.sh.
 failed_tests() {
-    awk -v shown_max=8 -v comment_lines_max=20 '
+    awk -v shown_max=8 -v comment_lines_max=60 '
         lines_left && !/^(◇|✔|✘|➜|━|FAILED|ERROR|the daemons)/ { print; lines_left--; next }
         { lines_left = 0 }
         /^✘ .* recorded an issue|Fatal error|Program crashed|^(FAILED|ERROR) |^the daemons. logs are in / {

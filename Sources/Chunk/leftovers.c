@@ -18,6 +18,7 @@
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "system.h"
@@ -27,6 +28,9 @@ enum { window_ms = 200, busy_share = 10 };
 
 // How long a pipe's reader may take before its first read, and after its last.
 enum { filter_pause_ms = 2000 };
+
+// A shell that has run beside the program for this long, and sleeps, is a monitor's loop.
+enum { monitor_age_s = 2 };
 
 // The state and the flags of a listening socket in /proc/net.
 enum { tcp_listening = 0x0A, unix_listening = 0x10000 };
@@ -41,8 +45,19 @@ struct process {
     pid_t id, parent, group, session;
     char state;
     bool is_sleep;  // the program that uses none of the descriptors that it inherits
-    uint64_t ticks;
+    bool only_watches;  // a program that reports until it is killed, or passes such reports on
+    uint64_t ticks, start_ticks;
 };
+
+// Whether a line of /proc/PID/stat has one of these names.
+static bool has_name(const char *text, const char *const *names) {
+    for (; *names != NULL; names++) {
+        char part[24];
+        snprintf(part, sizeof part, " (%s) ", *names);
+        if (strstr(text, part) != NULL) return true;
+    }
+    return false;
+}
 
 static bool read_process(pid_t id, struct process *process) {
     char path[32], text[512];
@@ -52,13 +67,17 @@ static bool read_process(pid_t id, struct process *process) {
     const char *rest = strrchr(text, ')');
     if (rest == NULL || strlen(rest) < 4) return false;
     *process = (struct process){.id = id, .state = rest[2], .is_sleep = strstr(text, " (sleep) ") != NULL};
+    static const char *const watchers[] = {"sleep", "nvidia-smi", "dcgmi", "vmstat", "iostat", "mpstat", "pidstat", "sar",
+                                           "sadc",  "free",       "top",   "watch",  "tail",   "tee",    NULL};
+    process->only_watches = has_name(text, watchers);
     char *next = (char *)rest + 3;
-    for (int field = 4; field <= 17; field++) {
+    for (int field = 4; field <= 22; field++) {
         long long value = strtoll(next, &next, 10);
         if (field == 4) process->parent = (pid_t)value;
         if (field == 5) process->group = (pid_t)value;
         if (field == 6) process->session = (pid_t)value;
-        if (field >= 14) process->ticks += (uint64_t)value;
+        if (field >= 14 && field <= 17) process->ticks += (uint64_t)value;
+        if (field == 22) process->start_ticks = (uint64_t)value;
     }
     return true;
 }
@@ -84,7 +103,14 @@ void remember_task_input(void) { fstat(STDIN_FILENO, &task_input); }
 
 struct leftovers watch_leftovers(pid_t program, uint64_t grace_ms) {
     uint64_t now = now_ms();
-    return (struct leftovers){.program = program, .deadline = now + grace_ms, .window_start = now, .ticks = UINT64_MAX};
+    struct timespec up;
+    clock_gettime(CLOCK_BOOTTIME, &up);
+    uint64_t rate = (uint64_t)sysconf(_SC_CLK_TCK);
+    return (struct leftovers){.program = program,
+                              .deadline = now + grace_ms,
+                              .window_start = now,
+                              .ticks = UINT64_MAX,
+                              .exit_ticks = (uint64_t)up.tv_sec * rate + (uint64_t)up.tv_nsec * rate / 1000000000};
 }
 
 // Whether leftovers were busy. Being runnable counts too, as a loaded machine gives little CPU
@@ -164,32 +190,48 @@ static bool has_server(void) {
     return is_found;
 }
 
-// Whether a process runs a script that the program has put into the background, as `(sleep 2; job) &` does.
-//
-// That is work even while it sleeps. A helper such as ssh-agent leaves the program's process group.
-static bool is_background_script(const struct process *process, pid_t program) {
-    static const char *const interpreters[] = {"sh", "bash", "dash", "zsh", "python", "perl", "R", "julia", "node", "ruby"};
+// Whether a process of the program's session runs one of these interpreters; a helper such as ssh-agent leaves the session.
+static bool runs_script(const struct process *process, pid_t program, const char *const *interpreters) {
     char link[32], path[PATH_MAX] = "";
     snprintf(link, sizeof link, "/proc/%d/exe", process->id);
-    if (process->group != program || readlink(link, path, sizeof path - 1) <= 0) return false;
+    if ((process->session != program && process->group != program) || readlink(link, path, sizeof path - 1) <= 0)
+        return false;
     char *name = basename(path);
     name[strcspn(name, "0123456789.")] = 0;
-    for (size_t index = 0; index < sizeof interpreters / sizeof *interpreters; index++)
-        if (strcmp(name, interpreters[index]) == 0) return true;
+    for (; *interpreters != NULL; interpreters++)
+        if (strcmp(name, *interpreters) == 0) return true;
     return false;
+}
+
+static const char *const shells[] = {"sh", "bash", "dash", "zsh", NULL};
+
+// Whether a process runs a script that the program has put into the background, as `(sleep 2; job) &` does.
+//
+// That is work even while it sleeps.
+static bool is_background_script(const struct process *process, pid_t program) {
+    static const char *const others[] = {"python", "perl", "R", "julia", "node", "ruby", NULL};
+    return runs_script(process, program, shells) || runs_script(process, program, others);
+}
+
+// Whether a process belongs to a monitor, such as `vmstat 1 &` or `while :; do date; sleep 5; done &`.
+static bool is_monitor(const struct process *process, const struct leftovers *leftovers) {
+    uint64_t age_ticks = monitor_age_s * (uint64_t)sysconf(_SC_CLK_TCK);
+    return process->only_watches || (process->state == 'S' && process->start_ticks + age_ticks <= leftovers->exit_ticks &&
+                                     runs_script(process, leftovers->program, shells));
 }
 
 bool is_worth_waiting(struct leftovers *leftovers) {
     DIR *processes = opendir("/proc");
     uint64_t ticks = 0;
     int unread_size = 0;
-    bool is_any_left = false, is_busy = false, has_script = false;
+    bool is_any_left = false, is_busy = false, has_script = false, has_worker = false;
     for (struct process process; next_leftover(processes, &process); is_any_left = true) {
         int size = unread_input_size(&process);
         if (size > unread_size) unread_size = size;
         ticks += process.ticks;
         is_busy = is_busy || process.state == 'R' || process.state == 'D';
         has_script = has_script || is_background_script(&process, leftovers->program);
+        has_worker = has_worker || !is_monitor(&process, leftovers);
     }
     if (processes != NULL) closedir(processes);
     if (!is_any_left) {
@@ -200,6 +242,7 @@ bool is_worth_waiting(struct leftovers *leftovers) {
     if (ticks > leftovers->ticks) leftovers->used_ticks += ticks - leftovers->ticks;
     leftovers->ticks = ticks;
     leftovers->look_count++;
+    leftovers->monitor_lead += has_worker || unread_size > 0 ? -1 : 1;
     leftovers->busy_count += is_filtering(leftovers, unread_size, now) || is_busy || is_output_unread();
     if (now - leftovers->window_start < window_ms) return now < leftovers->deadline;
     leftovers->was_working = is_window_busy(leftovers) || (has_script && !has_server());
@@ -244,6 +287,18 @@ static bool writes_result(const char *link, char *path, size_t size) {
            (system.f_type != TMPFS_MAGIC || strncmp(path, "/work/", 6) == 0);
 }
 
+// Whether a descriptor has a process's messages: its errors, with its output if that goes the same way or is a server's.
+static bool has_messages(const struct process *process, const char *number) {
+    if (strcmp(number, "1") != 0) return strcmp(number, "2") == 0;
+    char link[32];
+    struct stat files[2];
+    for (int index = 0; index < 2; index++) {
+        snprintf(link, sizeof link, "/proc/%d/fd/%d", process->id, index + 1);
+        if (stat(link, &files[index]) != 0) return false;
+    }
+    return (files[0].st_dev == files[1].st_dev && files[0].st_ino == files[1].st_ino) || listens(process);
+}
+
 // Notes up to `count_max` files that leftovers have open for writing; returns how many.
 static int note_results(char letter, int count_max) {
     char link[320], record[1 + PATH_MAX] = {letter};
@@ -256,7 +311,8 @@ static int note_results(char letter, int count_max) {
         if (descriptors == NULL) continue;
         for (struct dirent *entry; count < count_max && (entry = readdir(descriptors)) != NULL;) {
             snprintf(link, sizeof link, "/proc/%d/fd/%s", process.id, entry->d_name);
-            if (!writes_result(link, record + 1, PATH_MAX)) continue;
+            if (!writes_result(link, record + 1, PATH_MAX) || (letter == 'w' && has_messages(&process, entry->d_name)))
+                continue;
             note(record);
             count++;
         }
@@ -269,7 +325,7 @@ static int note_results(char letter, int count_max) {
 void note_writer(const struct leftovers *leftovers) {
     static bool is_noted;
     bool is_any_left = leftovers->deadline != 0;
-    if (is_noted || !is_any_left) return;
+    if (is_noted || !is_any_left || leftovers->monitor_lead > 0) return;
     is_noted = note_results('w', 1) > 0;
     if (!is_noted && (leftovers->was_working || leftovers->unread_size > 0) && !has_server()) note("w");
 }

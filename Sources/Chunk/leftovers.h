@@ -14,6 +14,10 @@ struct leftovers {
     uint64_t ticks, used_ticks;
     int look_count, busy_count;
     bool was_working;  // in the window before
+    // When the program exited, in clock ticks since the boot.
+    uint64_t exit_ticks;
+    // The polls that found only monitors, minus the others.
+    int monitor_lead;
     // The most unread input of any leftover at the last poll, and when that last changed.
     int unread_size;
     uint64_t read_at;

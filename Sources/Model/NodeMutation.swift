@@ -220,6 +220,10 @@ package enum NodeMutation: String, MutationSwitch {
     case dropsRequeuedFiles
     /// A node lets a task complete although its results are not those of a local run.
     case completesWrongResults
+    /// A node starts a member or a run of a sequence although it lacks the result of the one before.
+    case skipsUnknownPredecessor
+    /// A schedule's runs keep the version of a data set that the schedule was added with.
+    case keepsFirstDataVersion
     /// A node that has moved to another address never returns.
     case forgetsUsualAddress
     /// A node that gets no datagrams does not say so.

@@ -23,6 +23,8 @@ package enum TableMutation: String, MutationSwitch {
     case collectsUnfoldedChunks
     /// A parent is collected though a dependent has not ended.
     case collectsNeededParents
+    /// A node collects the run whose files the schedule's next run needs.
+    case collectsContinuedRun
     /// Collecting an array leaves its result pages and failed chunks in the table.
     case keepsPartsOfCollectedArrays
     /// When a record that stands for several skipped runs of a schedule is collected, only the

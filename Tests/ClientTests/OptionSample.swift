@@ -450,13 +450,15 @@ struct OptionSample: CustomTestStringConvertible, Sendable {
                 """#,
             line: "client run --sync --here true"),
         OptionSample(
-            testDescription: "checkpoints with outputs",
-            request: #"{"command":["true"],"checkpoint":"ck","checkpoint_outputs":true}"#,
-            wire: "NgEGAQR0cnVlBQVkgICAIAYCgAQIAQELBYCQ38BKOwEHPAMAAABQCwJja4DgpZa7EQAAlAEBAQ==",
+            testDescription: "checkpoints with outputs, in a sequence",
+            request:
+                #"{"command":["true"],"checkpoint":"ck","checkpoint_outputs":true,"sequence":true}"#,
+            wire:
+                "OgEGAQR0cnVlBQVkgICAIAYCgAQIAQELBYCQ38BKOwEHPAMAAABQCwJja4DgpZa7EQAAlAEBAZsBAQE=",
             shown: #"""
                 {"checkpoint":"ck","checkpoint_every_seconds":300,"checkpoint_outputs":true,"command":["true"],\#
                 "cpus":0.1,"files":{},"grace_seconds":10,"memory":67108864,"network":"none",\#
-                "on_partition":"rerun","pids":4096,"restart":"on-node-loss",\#
+                "on_partition":"rerun","pids":4096,"restart":"on-node-loss","sequence":true,\#
                 "unnamed_limits":["cpus","memory","pids"]}
                 """#,
             line: "client run --checkpoint ck true"),

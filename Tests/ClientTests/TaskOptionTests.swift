@@ -56,8 +56,9 @@ import Testing
         // Ignore these fields too, which depend on the current folder.
         (again.localFolder, again.localOptions) = (spec.localFolder, spec.localOptions)
         again.replacesInWords = spec.replacesInWords
-        // The client sets this when it submits a task with a checkpoint.
+        // The client sets these when it submits a task with a checkpoint, or a sequence.
         again.checkpointsOutputs = spec.checkpointsOutputs
+        again.isSequence = spec.isSequence
         (again.localArchitecture, again.programArchitecture) = (
             spec.localArchitecture, spec.programArchitecture
         )

@@ -56,6 +56,7 @@ import Testing
         "checkpoint":"a","more_checkpoints":% | [] ["b","."] ["b","b","b","b","b","b","b","b","b","b","b","b","b","b","b"] null | ["/b"] [""] "b" ["b","b","b","b","b","b","b","b","b","b","b","b","b","b","b","b"]
         "more_checkpoints":% | [] null | ["b"]
         "local_paths":% | [] ["/a"] ["/a","/b","/c","/d"] null | ["a"] [""] ["/a","/b","/c","/d","/e"] "/a"
+        "sequence":% | true false null | 1
         "at_home":% | true false null | 1
         "home_paths":% | [] ["a"] ["a","b/c"] null | ["/a"] [""] "a"
         "outside_paths":% | [] ["/a"] ["/a","/b/c/"] null | ["a"] [""] "/a"

@@ -39,6 +39,7 @@ import Testing
         case .countsCopiesOnSend: deafPeer(&bench)
         case .collectsUnfoldedChunks: lateFold(&bench)
         case .collectsNeededParents: slowDependent(&bench)
+        case .collectsContinuedRun: rareSchedule(&bench)
         case .keepsPartsOfCollectedArrays: endedArray(&bench)
         case .forgetsSkippedRuns: skippedRuns(&bench)
         case .collectsUnfetchedTasks: unfetchedResult(&bench)
@@ -88,6 +89,22 @@ import Testing
         bench.settle(rounds: 30)
         let last = bench.replicas[1].table.lastCollected(from: names.birth(1))
         return last == 9 ? nil : "a skipped run may start"
+    }
+
+    private func rareSchedule(_ bench: inout TableBench) -> String? {
+        let wall = WallTime(milliseconds: 0)
+        var spec = TaskSpec(command: ["true"])
+        (spec.files, spec.isSequence) = (TaskFiles(inputs: nil), true)
+        spec.schedule = ScheduleSpec(cron: "@yearly")
+        bench.step(0, .submit(spec, id: task(1), wall: wall, wantedCopies: 1))
+        spec.scheduleRole = .manualRun(schedule: task(1))
+        for id in [task(2), task(3)] {
+            bench.step(0, .submit(spec, id: id, wall: wall, wantedCopies: 1))
+            bench.step(0, .close(id, TaskOutcome(kind: .complete), token: nil, wall: wall))
+            bench.settle(rounds: 30)
+        }
+        let kept = bench.replicas[1].table.runs(of: task(1)).map(\.id)
+        return kept == [task(3)] ? nil : "the next run lacks its files, or an older one stays"
     }
 
     private func lateFold(_ bench: inout TableBench) -> String? {

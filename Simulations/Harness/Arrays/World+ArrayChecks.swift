@@ -75,10 +75,11 @@ extension World {
         if !ledger.isInWindow(chunk.number) {
             checker.fail("the lock closed \(name(chunk)) beyond the array's window", at: now)
         }
-        let status = TaskStatus(
+        var status = TaskStatus(
             id: close.task, state: outcome.kind.shownState, spec: job.spec, exit: outcome.exit,
             attempt: 0, isCancelRequested: false, isUnconfirmed: false,
             submitted: WallTime(milliseconds: 0), reason: outcome.reason.message)
+        status.outputs = outcome.storedOutputs
         let isStopped =
             job.isCancelRequested || ledger.hasTooManyFailures || hasCollectedParent(job)
         // All chunks share their inputs, so if one timed out waiting for them, the others may fail

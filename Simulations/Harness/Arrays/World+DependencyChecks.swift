@@ -35,6 +35,9 @@ extension World {
                 "\(machine.name) created \(id) with other files than its parents' outputs", at: now)
         }
         for imported in expected {
+            if arrayChecker.close(of: imported.parent)?.kind != .complete {
+                counts.sequences[.failedArrayImported, default: 0] += 1
+            }
             if imported.parts.count > 1 { count(.arrayOutputsImported) }
             if arrayChecker.ledgers[imported.parent] == nil { count(.taskOutputsImported) }
             if sources(of: imported.parent).count > 1 { count(.retryOutputsImported) }
@@ -45,7 +48,7 @@ extension World {
     func imports(of job: Job) -> [ImportedFiles] {
         job.spec.dependencies.compactMap { dependency in
             guard let path = dependency.upload else { return nil }
-            let parts = outputs(of: dependency.parent).compactMap { outputs in
+            let parts = outputs(for: dependency).compactMap { outputs in
                 outputs.files.map { OutputPart(tree: $0.digest, marks: outputs.marks?.digest) }
             }
             return parts.isEmpty
@@ -59,22 +62,22 @@ extension World {
     /// retry yet may collect the original array.
     func hasParentWithoutOutputs(_ job: Job) -> Bool {
         job.spec.dependencies.filter { $0.upload != nil }.contains { dependency in
-            outputs(of: dependency.parent).contains { $0.failure != nil }
+            outputs(for: dependency).contains { $0.failure != nil }
                 || sources(of: dependency.parent).dropLast().contains(where: arrayChecker.isDropped)
         }
     }
 
     /// A parent's outputs, including those of its chunks or ranks, in order.
-    private func outputs(of parent: TaskID) -> [AttemptOutputs] {
-        outputCloses(of: parent).map(\.storedOutputs) + (ranks.outputs[parent] ?? [])
-    }
-
-    /// The committed outcomes that list a parent task's outputs, in order.
-    private func outputCloses(of parent: TaskID) -> [TaskOutcome] {
-        sources(of: parent).flatMap { source in
-            arrayChecker.ledgers[source]?.closesWithCompleteMembers
-                ?? [arrayChecker.close(of: source)].compactMap { $0 }
+    private func outputs(for dependency: Dependency) -> [AttemptOutputs] {
+        let closes = sources(of: dependency.parent).flatMap { source -> [TaskOutcome] in
+            guard let ledger = arrayChecker.ledgers[source] else {
+                return [arrayChecker.close(of: source)].compactMap { $0 }
+            }
+            return dependency.condition == .success
+                ? ledger.closesWithCompleteMembers
+                : ledger.closes.sorted { $0.key < $1.key }.map(\.value)
         }
+        return closes.map(\.storedOutputs) + (ranks.outputs[dependency.parent] ?? [])
     }
 
     // MARK: Ends

@@ -80,11 +80,11 @@ extension World {
             for attempt in status.attempts where attempt.phase == .failed {
                 let id = ContainerID(task: status.id, token: attempt.token)
                 guard treeChecker.isNewFailureWithoutInputs(id, of: job.id) else { continue }
-                if hasParentWithoutOutputs(job) { continue }
+                if hasParentWithoutOutputs(job) || hasMemberWithoutOutputs(job) { continue }
                 let trees =
                     inputs(of: job) + parentCheckpoints(of: job, on: machine)
                     + status.spec.dataTrees.map(\.digest) + carriedTrees(of: status.id, on: machine)
-                checkLoss(of: trees, for: status.id, on: machine)
+                checkLoss(of: trees + sequenceTrees(of: job), for: status.id, on: machine)
             }
         }
         guard status.state.isTerminal else { return }

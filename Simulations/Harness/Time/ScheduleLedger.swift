@@ -33,6 +33,8 @@ struct ScheduleLedger {
     var acknowledged: Int64?
     /// Since when every node has shown the schedule as paused.
     var pausedEverywhere: Int64?
+    /// The outputs of the last run that the lock has closed as complete, if they were stored.
+    var lastOutputs = AttemptOutputs()
     /// The latest start of a run, not counting restarts.
     private(set) var lastStart = Int64.min
     /// The task of each run that has a record.

@@ -34,6 +34,7 @@ extension World {
             let number = timed.schedules.firstIndex(where: { $0.id == spec.owningSchedule })
         else { return }
         timed.runs[task] = (number, spec)
+        checkVersions(ofNewRun: task, spec, on: machine)
         let schedule = timed.schedules[number]
         guard let time = spec.due else { return }
         let due = schedule.minute(of: time)
@@ -143,6 +144,9 @@ extension World {
         }
         if let due = spec.due.map(timed.schedules[number].minute) {
             timed.schedules[number].didEnd(due)
+        }
+        if outcome.kind == .complete, outcome.reason.outputs.failure == nil {
+            timed.schedules[number].lastOutputs = outcome.reason.outputs
         }
         guard outcome.kind != .lost else {
             count(.runLost)

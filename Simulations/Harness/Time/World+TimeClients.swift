@@ -23,6 +23,7 @@ extension World {
             if scenario.hasSmallDisks == true, number == 0 {
                 schedule.spec.files = TaskFiles(inputs: nil)
             }
+            equipSequence(of: &schedule)
             timed.schedules.append(schedule)
             queue.insert(.time(.tend(number)), at: schedule.addAt)
         }

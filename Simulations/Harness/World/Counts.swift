@@ -72,6 +72,8 @@ package struct Counts: Sendable {
     package var files: [FileActivity: Int] = [:]
     /// What happened with arrays and dependencies, by kind.
     package var arrays: [ArrayActivity: Int] = [:]
+    /// What has happened in sequences.
+    package var sequences: [SequenceActivity: Int] = [:]
     /// What happened with kept room and preemption, by kind.
     package var sharing: [SharingActivity: Int] = [:]
     /// What happened to tasks on several nodes, by kind.

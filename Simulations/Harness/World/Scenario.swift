@@ -118,6 +118,8 @@ package struct Scenario: Sendable {
     package var hasLeftovers = false
     /// Whether some programs exit with 0 although their results are not those of a local run.
     package var hasWrongResults = false
+    /// Whether schedules and arrays with one chunk at a time are sequences, and steps take the files of arrays that fail.
+    package var hasSequences = false
     /// Whether power may fail between storing outputs and reporting them to the node.
     package var losesPowerWhileStoring = false
     /// Whether machines may lose mounts, be busy with other programs, or cause array members to

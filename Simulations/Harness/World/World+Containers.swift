@@ -75,6 +75,7 @@ extension World {
             checkRank(spec, id, on: machine)
             checkDueTime(in: spec, id, on: machine)
             checkImports(of: spec, id, on: machine)
+            checkSequence(of: spec, id, on: machine)
             checkInputs(of: spec, id, on: machine)
             checkRoom(for: id, on: machine)
             checkSlowStart(of: spec, id, on: machine)

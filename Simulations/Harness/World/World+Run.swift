@@ -162,6 +162,7 @@ extension World {
         chooseArchitecture(of: &job)
         // Some tasks stand for those of an earlier release.
         job.spec.isStrict = scenario.hasWrongResults && job.id.value.low % 4 != 0
+        equipSequence(of: &job)
         let number = clients.add(job)
         planCancelOfMisfit(number, at: due)
         planUpdates(of: number, at: due)

@@ -143,7 +143,7 @@ extension Node {
 
     func scheduleContext(at now: Instant) -> ScheduleContext {
         ScheduleContext(
-            clock, dispatcher.ring, isActive: lifecycle.phase == .active,
+            clock, dispatcher.ring, content.data.catalog, isActive: lifecycle.phase == .active,
             mutation: configuration.mutation, at: now)
     }
 

@@ -94,6 +94,9 @@ extension DataCatalog {
     {
         var spec = requested
         for (index, mount) in requested.data.enumerated() {
+            // A schedule leaves the choice to each run.
+            let isOpen = mount.version == nil && requested.schedule != nil
+            let chosen = mount.version == nil ? nil : mount.tree
             // A repeated submission keeps the data set version that it first resolved, even if the
             // name now resolves to another version.
             let version = mount.tree == nil ? mount.version ?? "" : ""
@@ -102,12 +105,14 @@ extension DataCatalog {
                     && $0.tree?.digest.hex.hasPrefix(version) == true
             }
             let tree: FileTree
-            if let resolved = first?.tree ?? mount.tree {
+            if let resolved = first?.tree ?? chosen {
                 tree = resolved
             } else {
                 tree = try find(mount.name, version: mount.version, at: wall).tree
             }
-            (spec.data[index].tree, spec.data[index].version) = (tree, tree.digest.short)
+            (spec.data[index].tree, spec.data[index].version) = (
+                tree, isOpen ? nil : tree.digest.short
+            )
             guard let row = self[mount.name].first(where: { $0.tree == tree }),
                 !row.samples.isEmpty,
                 spec.sketches.count < TreeSketch.countMax,
@@ -116,6 +121,16 @@ extension DataCatalog {
             spec.sketches.append(TreeSketch(tree: tree.digest, samples: row.samples))
         }
         return spec
+    }
+
+    /// Gives a schedule's run the current version of each data set that was named without one.
+    ///
+    /// A data set that was removed gets no tree, which fails the run.
+    package func renewVersions(in spec: inout TaskSpec) {
+        for (index, mount) in spec.data.enumerated() where mount.version == nil {
+            let tree = current(mount.name)?.tree
+            (spec.data[index].tree, spec.data[index].version) = (tree, tree?.digest.short)
+        }
     }
 
     private func checkOwner(of version: DataVersion?, is author: CatalogAuthor) throws(Refusal) {

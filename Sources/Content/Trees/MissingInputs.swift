@@ -17,8 +17,11 @@ package enum MissingInputs {
     /// prefix.
     package static func cause(_ cause: String, of tree: BlobDigest, in spec: TaskSpec) -> String {
         if tree == spec.entries?.digest { return "the array's entries: \(cause)" }
-        if spec.files?.carried?.trees.contains(where: { $0.digest == tree }) == true {
-            return "what the job wrote before its requeue: \(cause)"
+        if let carried = spec.files?.carried, carried.trees.contains(where: { $0.digest == tree }) {
+            let role = spec.chunk == nil ? "run" : "member"
+            return carried.isOfSequence
+                ? "the files of the \(role) before it: \(cause)"
+                : "what the job wrote before its requeue: \(cause)"
         }
         if tree == spec.checkpoint?.start?.tree.digest { return "its checkpoint: \(cause)" }
         if let mount = spec.data.first(where: { $0.tree?.digest == tree }) {

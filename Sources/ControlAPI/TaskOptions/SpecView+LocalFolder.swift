@@ -37,6 +37,12 @@ extension SpecView {
             help: "With at_home, other paths whose files are outputs, in the folder .magpie-root. "
                 + "The task has their parent folders, and those that end with a slash."),
         TaskOption(
+            "sequence", nil, view: \.sequence, spec: \.isSequence, type: .flag,
+            help:
+                "Each member of an array with max_parallel 1, or each run of a schedule that forbids "
+                + "overlap, starts from the outputs of the one before it, and has them among its own."
+        ),
+        TaskOption(
             "home_link", nil, view: \.homeLink, spec: \.homeLink, type: localPath,
             help: "With at_home, the submitter's HOME, if that is a link to local_home."),
         TaskOption(

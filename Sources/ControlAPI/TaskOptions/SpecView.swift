@@ -67,6 +67,8 @@ package struct SpecView: Hashable, Sendable {
     package var homePaths: [String]?
     /// The absolute paths outside the project and the home whose files count among the outputs.
     package var outsidePaths: [String]?
+    /// Whether each member or run starts from the files of the one before it.
+    package var sequence: Bool?
     /// The submitter's `HOME`, if that is a link to `localHome`.
     package var homeLink: String?
     /// The folders, relative to `localHome`, in which the node notes what the task looks for.
@@ -205,9 +207,9 @@ package struct SpecView: Hashable, Sendable {
             "workdir", .init("workdir", short: "w", value: "path"),
             view: \.workdir, spec: \.workingDirectory, type: .absolutePath,
             help: "Working directory in the container (default: in a project, the current folder; "
-                + "otherwise /work if the task has files, or else the image's, or /).",
+                + "otherwise /work, but without files the image's, or / with a volume).",
             apiHelp: "Working directory in the container (default: with at_home, the first of "
-                + "local_paths; otherwise /work if the task has files, or else the image's, or /)."
+                + "local_paths; otherwise /work, but without files the image's, or / with a volume)."
         ).only([]),
         TaskOption(
             "volumes", .init("volume", short: "v", value: "mount"),

@@ -40,8 +40,14 @@ struct ContainerPreparer: Sendable {
         let claim = allocation.claim
         do {
             allocation.take(try ParentOutputs(for: claim.spec, table, mutation: mutation))
+            let carried = try Predecessor(table: table, mutation: mutation).files(for: claim.spec)
+            allocation.claim.spec.files?.carried = carried
         } catch {
             return .ends(AttemptReport(allocation, context).lacks(error).actions)
+        }
+        if let mount = claim.spec.data.first(where: { $0.tree == nil }) {
+            let reason = "the data set \(mount.name) was removed; add it with 'client data put'"
+            return .ends(AttemptReport(allocation, context).cannotRun(reason: reason).actions)
         }
         let rounds = EarlierRounds(of: claim, table, mutation: mutation)
         guard rounds?.isTooEarly != true else {

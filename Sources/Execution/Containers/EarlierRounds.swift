@@ -35,7 +35,7 @@ struct EarlierRounds {
     /// Adds the files and the supervisor's variables to the spec of the attempt's container.
     func apply(to spec: inout TaskSpec) {
         if restartCount > 0 { spec.environment.append("SLURM_RESTART_COUNT=\(restartCount)") }
-        spec.files?.carried = requeue.map { CarriedFiles($0.outputs) }
+        if let requeue { spec.files?.carried = CarriedFiles(requeue.outputs) }
         if let loss = loss(of: spec) { spec.environment.append("MAGPIE_SLURM_MISSING=\(loss)") }
     }
 

@@ -17,6 +17,8 @@ package struct ParentOutputs {
     private(set) var unpackTime = Duration.zero
     /// A warning that lists the parent's ranks whose outputs are omitted; empty if none are.
     private(set) var notice = ""
+    /// Whether the current parent's members that have failed pass their files on too.
+    private var takesFailed = false
 
     /// Finds the trees in the parents' committed outcomes.
     package init(for spec: TaskSpec, _ table: TaskTable, mutation: NodeMutation?) throws(Failure) {
@@ -32,6 +34,8 @@ package struct ParentOutputs {
                 imported.ancestors = parent.spec.dependencies.filter { $0.upload != nil }.map(
                     \.parent)
             }
+            imported.hasRanks = !parent.otherRanks.isEmpty
+            imported.refusesClashes = spec.isStrict && spec.livesAtHome && path.isEmpty
             // A Slurm job always inherits a parent job's file deletions, since jobs expect to share
             // one folder.
             if parent.spec.deletesLocally || parent.spec.isSupervisedJob && spec.isSupervisedJob {
@@ -40,6 +44,7 @@ package struct ParentOutputs {
             }
             if let array = parent.spec.array {
                 var chunks: [ChunkFiles] = []
+                takesFailed = dependency.condition != .success
                 for earlier in parent.spec.retried {
                     chunks += try files(of: earlier, table, for: &imported)
                 }
@@ -67,12 +72,18 @@ package struct ParentOutputs {
         }
     }
 
-    /// Whether this node knows an ended parent's outputs: for an array, every chunk's result.
+    /// Whether this node knows an ended parent's outputs: for an array, those of all chunks that ran.
     ///
     /// A node may learn that an array has ended before it has the array's summary and result pages.
     package static func areKnown(of parent: TaskRecord, _ table: TaskTable) -> Bool {
         guard let array = parent.spec.array else { return table.hasRankResults(of: parent) }
-        return ChunkResults(of: parent.id, table).count >= array.chunkCount
+        guard ChunkResults(of: parent.id, table).count < array.chunkCount else { return true }
+        guard parent.outcome?.kind != .complete else { return false }
+        let ran = parent.summary.runs.filter { $0.end == .complete || $0.end == .failed }
+        return ran.flatMap(\.chunks).allSatisfy {
+            table.outputs(of: ChunkID(array: parent.id, number: $0)) != nil
+                || parent.outcome?.reason.cancels?.start ?? .max <= $0
+        }
     }
 
     /// The output trees of a non-array task, for all of its ranks.
@@ -118,7 +129,7 @@ package struct ParentOutputs {
                 + "history with the files of its members; run the whole array again")
     }
 
-    /// The output trees of the chunks in which some array member completed, in order.
+    /// The output trees of the chunks in which some array member completed, or with `takesFailed` of all.
     private mutating func files(
         of id: TaskID, _ array: ArraySpec, _ table: TaskTable, for imported: inout ImportedFiles
     ) throws(Failure) -> (chunks: [ChunkFiles], completeCount: Int) {
@@ -128,11 +139,12 @@ package struct ParentOutputs {
             let indices = array.indices(ofChunks: chunk.number...chunk.number)
             let failed = chunk.incompleteMembers(among: indices)
             completeCount += indices.count - failed.count
-            if failed != indices, let marks = chunk.outputs.marks {
+            let isTaken = failed != indices || takesFailed
+            if isTaken, let marks = chunk.outputs.marks {
                 imported.deletions?.marks.insert(marks.digest)
             }
             let hasFiles = chunk.outputs.files != nil || chunk.outputs.failure != nil
-            if hasFiles, failed != indices { found.append((chunk.outputs, indices, failed)) }
+            if hasFiles, isTaken { found.append((chunk.outputs, indices, failed)) }
         }
         var chunks: [ChunkFiles] = []
         for (outputs, indices, failed) in found {

@@ -26,6 +26,8 @@ package struct OutputMarks: Hashable, Sendable {
     ///
     /// `FOLDER/*` stands for a listing of the folder.
     package var looked: Set<TreePath> = []
+    /// Whether the outputs also have all that the earlier members or runs of a sequence have left.
+    package var isOfSequence = false
     /// The non-empty files of the task's home that the marks' tree holds.
     package private(set) var unnamed: [TreePath] = []
 
@@ -39,6 +41,7 @@ package struct OutputMarks: Hashable, Sendable {
     private static let rewrittenFolder = TreePath(unchecked: Array("rewritten".utf8))
     private static let gitFolder = TreePath(unchecked: Array("git".utf8))
     private static let lookedFolder = TreePath(unchecked: Array("looked".utf8))
+    private static let sequenceFile = TreePath(unchecked: Array("sequence".utf8))
 
     package init() {}
 
@@ -49,6 +52,7 @@ package struct OutputMarks: Hashable, Sendable {
             if entry.sizeBytes > 0, TreePath.taskHome.contains(entry.path) {
                 unnamed.append(entry.path)
             }
+            if entry.path == Self.sequenceFile { isOfSequence = true }
             if let path = entry.path.relative(to: Self.deletedFolder) { deleted.insert(path) }
             if let path = entry.path.relative(to: Self.unchangedFolder) { unchanged.insert(path) }
             if let path = entry.path.relative(to: Self.carriedFolder) { carried.insert(path) }
@@ -61,6 +65,7 @@ package struct OutputMarks: Hashable, Sendable {
     /// Whether no path is marked, so that no marks need to be stored.
     package var isEmpty: Bool {
         deleted.isEmpty && unchanged.isEmpty && carried.isEmpty && looked.isEmpty && git.isEmpty
+            && !isOfSequence
     }
 
     /// Whether the task itself wrote this output's content.
@@ -85,12 +90,11 @@ package struct OutputMarks: Hashable, Sendable {
             (Self.carriedFolder, carried), (Self.rewrittenFolder, rewritten),
             (Self.lookedFolder, looked), (Self.gitFolder, git),
         ]
-        for (folder, paths) in kinds {
-            for path in paths.map({ folder.appending($0.bytes[...]) })
-            where TreePath.isValid(path.bytes) {
-                listing.items[path] = FileListing.Item(
-                    entry: TreeEntry(path: path, kind: .file, mode: 0o644, modifiedNanoseconds: 0))
-            }
+        let files = kinds.flatMap { folder, paths in paths.map { folder.appending($0.bytes[...]) } }
+        for path in files + (isOfSequence ? [Self.sequenceFile] : [])
+        where TreePath.isValid(path.bytes) {
+            listing.items[path] = FileListing.Item(
+                entry: TreeEntry(path: path, kind: .file, mode: 0o644, modifiedNanoseconds: 0))
         }
         return try listing.write(into: sink)
     }

@@ -6,6 +6,10 @@ extension TreePath {
     package static let taskHome = TreePath(unchecked: Array(TaskFiles.homeFolder.utf8))
     /// The folder in a task's outputs that stands for `/`.
     package static let outside = TreePath(unchecked: Array(TaskFiles.outsideFolder.utf8))
+    /// The folder in a task's outputs with what it wrote into installed folders and data sets.
+    package static let held = TreePath(unchecked: outside.bytes + TaskFiles.heldFolder.utf8)
+    /// The folders in which experiment trackers keep their own records.
+    package static let trackerFolders = ["wandb", "swanlog", ".neptune", ".cometml-runs"]
 
     /// Parts of the names that programs give to what they can make again, or keep only as a diary.
     private static let traces = ["cache", "history", "-hsts", "lesshst", "viminfo"].map {
@@ -27,6 +31,12 @@ extension TreePath {
     /// Whether a name begins with a dot, as those of settings and caches do.
     package var isHidden: Bool {
         names.dropFirst(isBeyondProject ? 1 : 0).contains { $0.first == .dot }
+    }
+
+    /// Whether the path is a tool's own record, on which no result depends.
+    package var isToolRecord: Bool {
+        isHidden || isBytecode
+            || names.contains { Self.trackerFolders.contains(String(decoding: $0, as: UTF8.self)) }
     }
 
     /// Whether a path in `taskHome` is no result: bytecode, or a cache or a history below a dot name.

@@ -111,3 +111,17 @@ package struct DownloadGlobs: Sendable {
         return isFolder && patterns.contains { $0.glob.mayMatch(below: names) } ? .descend : .skip
     }
 }
+
+extension DownloadGlobs {
+    /// Those of `patterns` that match none of the deleted paths.
+    package static func unmatched(_ patterns: [String], among deleted: some Collection<TreePath>)
+        throws -> [String]
+    {
+        try patterns.filter { pattern in
+            let (globs, start) = (
+                try DownloadGlobs([pattern]), literalStart(of: try TreePath(pattern))
+            )
+            return !deleted.contains { globs.matches($0, isFolder: true) || $0.contains(start) }
+        }
+    }
+}

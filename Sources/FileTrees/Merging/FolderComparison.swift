@@ -40,6 +40,7 @@ package final class FolderComparison {
     private var writers = LocalWriters()
     private lazy var sentFolders = origins.sentFolders
     private var deleted: Set<TreePath> = []
+    private var isSequence = false
     private lazy var laterDeletions = LaterDeletions(in: folder, origins, for: lineage)
     /// The results that a later step has deleted, and that this download has brought back.
     private var revived: Set<TreePath> = []
@@ -78,7 +79,11 @@ package final class FolderComparison {
     }
 
     /// Notes what the task, or one of its chunks or ranks, has deleted.
-    package func add(_ marks: OutputMarks) { deleted.formUnion(marks.deleted) }
+    package func add(_ marks: OutputMarks) {
+        // Each member of a sequence has the whole state, and may have deleted an earlier one's file.
+        if marks.isOfSequence { (deleted, written, isSequence) = ([], [], true) }
+        deleted.formUnion(marks.deleted)
+    }
 
     /// Whether the task has deleted anything.
     package var hasDeletions: Bool { !deleted.isEmpty }
@@ -236,6 +241,7 @@ package final class FolderComparison {
         movedLink?.changedNanoseconds = status.changedNanoseconds
         return movedLink == status || origins.wasSent(status)
             || origins.wasDownloaded(status, from: lineage.ancestors + [FileOrigins.uploadAuthor])
+            || isSequence && origins.wasDownloaded(status, from: [lineage.task])
     }
 
     private func isCovered(_ path: TreePath, isFolder: Bool) -> Bool {

@@ -299,7 +299,7 @@ package final class FileOrigins {
     }
 
     /// Whether a file is a log: logs grow while a task runs, and nothing is built from them.
-    static func isLog(_ path: TreePath) -> Bool {
+    package static func isLog(_ path: TreePath) -> Bool {
         [".log", ".out", ".err"].contains { path.bytes.suffix(4).elementsEqual($0.utf8) }
     }
 

@@ -50,6 +50,12 @@ final class LayerWriter {
         }
     }
 
+    /// Writes a file with other content than its tree has.
+    func write(_ entry: TreeEntry, content: [UInt8]) throws(FileTreeError) {
+        try begin(entry)
+        try current?.new.write(content[...])
+    }
+
     func finish() throws(FileTreeError) {
         try placeCurrent()
         try folders.closeAll()

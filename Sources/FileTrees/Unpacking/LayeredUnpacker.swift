@@ -7,6 +7,8 @@ import Model
 package final class LayeredUnpacker {
     /// The new paths of entries that were renamed because their own paths already existed.
     package private(set) var renamed = PathTally()
+    /// Those of `renamed` that are results, and no run folders or records of tools.
+    package private(set) var clashes = PathTally()
     /// The entries that were left out because their paths already existed.
     package private(set) var displaced = PathTally()
     /// The entries that were left out because of `add`'s `exclusions`.
@@ -65,7 +67,10 @@ package final class LayeredUnpacker {
             folder: folder, owner: options.owner, suffix: suffix, separate: separate, order: order
         ) {
             [self] clash in
-            if suffix == nil { displaced.add(clash) } else { renamed.add(clash) }
+            guard let suffix else { return displaced.add(clash) }
+            renamed.add(clash)
+            let isRunFolder = separate.contains { clash.bytes.starts(with: $0.bytes + suffix.utf8) }
+            if !isRunFolder, !clash.isToolRecord { clashes.add(clash) }
         }
         var skipped: TreePath?
         try reader.read { entry in
@@ -87,6 +92,18 @@ package final class LayeredUnpacker {
         }
         try writer.finish()
         return true
+    }
+
+    /// Writes a file with this content; `entries` are the folders above it, and then the file.
+    package func add(_ entries: [TreeEntry], content: [UInt8]) throws {
+        let writer = try LayerWriter(
+            folder: folder, owner: options.owner, suffix: nil, order: order
+        ) { _ in }
+        for var entry in entries {
+            if entry.kind == .file { entry.sizeBytes = UInt64(content.count) }
+            try writer.write(entry, content: entry.kind == .file ? content : [])
+        }
+        try writer.finish()
     }
 
     /// Whether any tree has put an entry at a path.

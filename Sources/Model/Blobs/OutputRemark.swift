@@ -12,7 +12,7 @@ package struct OutputRemark: Hashable, Sendable {
         case unmatched
         /// The task made a Git commit, and its `.git` does not come back.
         case commit
-        /// New files in an installed folder were discarded.
+        /// There are new files in a folder of `--with`; they are among the held files.
         case strayFiles = "stray_files"
         /// No new or changed file matches `--download`.
         case noResult = "no_result"
@@ -37,8 +37,14 @@ package struct OutputRemark: Hashable, Sendable {
 
         /// Whether a task that has exited with 0 fails for this.
         package var failsTask: Bool {
-            [.memoryKill, .killedWriter, .outsideFiles, .unmatched, .commit].contains(self)
+            [
+                .memoryKill, .killedWriter, .outsideFiles, .unmatched, .commit, .strayFiles,
+                .processLimit,
+            ].contains(self)
         }
+
+        /// Whether the remark is about files that are stored in `TaskFiles.heldFolder`.
+        package var holdsFiles: Bool { [.strayFiles, .installs, .dataChanges].contains(self) }
 
         /// The cause's stored one-letter code.
         var letter: Character {
@@ -99,13 +105,13 @@ package struct OutputRemark: Hashable, Sendable {
         case .commit:
             "it made a Git commit, and only its files come back; commit them on your machine"
         case .strayFiles:
-            "new files outside the folder that is sent were discarded\(paths); write results inside it"
+            "it wrote into a folder of --with, from which nothing comes back\(paths); write results in the project"
         case .homeFiles, .homeSettings:
             "new files in the home were discarded\(paths)"
         case .installs:
-            "what the task installed was discarded\(paths); install it on your machine, without 'client run'"
+            "what the task installed is not installed for you\(paths); install it on your machine, without 'client run'"
         case .dataChanges:
-            "changes to a data set were discarded\(paths); write results elsewhere, or store a new "
+            "a data set does not keep the task's changes\(paths); write results elsewhere, or store a new "
                 + "version with 'client data put'"
         case .dataCopies:
             "large files of a data set were copied, since the task opened them for writing\(paths); "

@@ -13,7 +13,8 @@ package struct TaskFiles: Hashable, Sendable {
     ///
     /// The node that runs the task derives them from its dependencies. They are never encoded.
     package var imports: [ImportedFiles] = []
-    /// What a Slurm job had changed in `/work` when it requeued itself; never encoded either.
+    /// What a requeued Slurm job, or the previous member or run of a sequence, had changed in `/work`;
+    /// never encoded either.
     package var carried: CarriedFiles?
 
     /// Where the files are in the container.
@@ -22,6 +23,8 @@ package struct TaskFiles: Hashable, Sendable {
     package static let homeFolder = ".magpie-home"
     /// The folder among the outputs that stands for `/`, with what was written outside `/work` and the home.
     package static let outsideFolder = ".magpie-root"
+    /// The path, in `outsideFolder`, of what was written into installed folders and data sets.
+    package static let heldFolder = "/.held"
     /// The most download patterns of one task.
     package static let downloadsMax = 1_024
     /// The longest pattern or program name.
@@ -34,14 +37,19 @@ package struct TaskFiles: Hashable, Sendable {
     }
 }
 
-/// An earlier attempt's changes to `/work`, which are made again before the next attempt starts.
+/// The changes of an earlier attempt, member or run to `/work`, which are made again before the next starts.
 package struct CarriedFiles: Hashable, Sendable {
     /// The new and changed files.
     package let files: FileTree?
     /// The output marks, which list the deleted inputs.
     package let marks: FileTree?
+    /// Whether they are the previous member's or run's; the first of a sequence carries no tree.
+    package let isOfSequence: Bool
 
-    package init(_ outputs: AttemptOutputs) { (files, marks) = (outputs.files, outputs.marks) }
+    package init(_ outputs: AttemptOutputs, isOfSequence: Bool = false) {
+        (files, marks) = (outputs.files, outputs.marks)
+        self.isOfSequence = isOfSequence
+    }
 
     /// Both trees.
     package var trees: [FileTree] { [files, marks].compactMap { $0 } }
@@ -89,6 +97,10 @@ package struct ImportedFiles: Hashable, Sendable {
     ///
     /// If the parent and an earlier task both have a file, the parent's version wins.
     package var ancestors: [TaskID]?
+    /// Whether the parts are those of ranks, whose equal appends count once.
+    package var hasRanks = false
+    /// Whether the task fails if it would get only one of several results for a path.
+    package var refusesClashes = false
 
     package init(parent: TaskID, parts: [OutputPart], path: String) {
         self.parent = parent

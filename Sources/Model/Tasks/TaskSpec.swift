@@ -55,6 +55,9 @@ package struct TaskSpec: Hashable, Sendable {
     /// Whether the task fails if its results cannot be those of a local run; false for the tasks
     /// and schedules that a release before 0.9.0 has accepted.
     package var isStrict = false
+    /// Whether each member of an array, or each run of a schedule, starts from the files of the one
+    /// before it; that holds only while they run one at a time.
+    package var isSequence = false
     /// The submitter's `HOME`, if that is a link to `localHome`.
     package var homeLink: String?
     /// The folders below `localHome` in which the node notes what the task looks for; `.` is the home.
@@ -231,6 +234,7 @@ package struct TaskSpec: Hashable, Sendable {
         .optional(152, \.architecture, .codable),
         .flag(153, \.isStrict),
         .list(154, \.outsidePaths, of: .text(max: TaskFiles.pathSizeBytesMax), max: homePathsMax),
+        .flag(155, \.isSequence),
     ]
 
     /// The default for how long the cluster waits for a paused attempt.

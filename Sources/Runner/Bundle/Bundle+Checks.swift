@@ -72,7 +72,7 @@ extension BundleWriter {
         let program = spec.command.first ?? ""
         do {
             try BundleWriter.find(
-                program, in: plan.tree, by: plan.account.user, at: spec.workingDirectory ?? "/",
+                program, in: plan.tree, by: plan.account.user, at: spec.startFolder,
                 path: BundleWriter.searchPath(spec.environment))
         } catch {
             guard error.code == 127, usesHost(spec),

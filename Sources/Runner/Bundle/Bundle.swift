@@ -173,7 +173,7 @@ struct BundleWriter {
         var description = OCIConfiguration.Process(
             terminal: spec.options.terminal != nil,
             user: .init(uid: user.user, gid: user.group, additionalGids: user.otherGroups),
-            cwd: spec.workingDirectory ?? "/", args: spec.command,
+            cwd: spec.startFolder, args: spec.command,
             env: environment(spec, id, home: user.home), capabilities: capabilities,
             rlimits: rlimits(spec))
         if spec.unnamedLimits.contains(.memory) {

@@ -27,20 +27,6 @@ struct CheckpointUnpacker {
         return clauses
     }
 
-    /// Repeats an earlier attempt's changes to `/work`, which then count as this attempt's own.
-    static func restore(
-        _ carried: CarriedFiles, into work: WorkFolder, options: UnpackOptions,
-        from blobs: BlobStore, admit: (TreeProgress) throws -> Void
-    ) throws {
-        if let tree = carried.marks?.digest {
-            let deleted = try OutputMarks(tree, from: blobs.reader(of: tree)).deleted
-            try work.edit { try remove(deleted.sorted(), in: $0) }
-        }
-        guard let tree = carried.files?.digest else { return }
-        let scope = try CheckpointScope(folders: [CheckpointSpec.wholeWork], hasLiveSync: false)
-        _ = try Self(scope, into: work, options: options).restore(tree, from: blobs, admit: admit)
-    }
-
     /// Unpacks a checkpoint; returns notes on replaced inputs and missing ignored files.
     @discardableResult
     func unpack(_ tree: BlobDigest, from blobs: BlobStore) throws -> [String] {
@@ -76,7 +62,8 @@ struct CheckpointUnpacker {
         ].compactMap { $0 }
     }
 
-    private static func remove(_ paths: [TreePath], in top: String) throws {
+    /// Removes paths below `top`, without following symlinks.
+    static func remove(_ paths: [TreePath], in top: String) throws {
         for path in paths where end(of: path, in: top).isReached {
             try Tree.remove(place(of: path, in: top))
         }

@@ -26,7 +26,7 @@ struct DiskCleaner {
         // Add the sizes up, since a file system may report freed space only later.
         var expected = free()
         let scratch = hasSucceeded ? LayerResults(of: paths)?.scratch : nil
-        for folder in (scratch ?? ["\(paths.layer)/upper"]) + [paths.softwareLayers] {
+        for folder in scratch ?? ["\(paths.layer)/upper", paths.softwareLayers] {
             expected &+= DiskSurvey.use(of: folder)[keyPath: victim.measure]
             Files.remove(folder)
         }

@@ -67,6 +67,9 @@ struct LayerFiles {
         try plan.software.write(
             paths, workTarget: plan.work?.target ?? [], makeDirectory: makeDirectory)
         if plan.hasNotes { try LeftoverNotes.create(for: paths) }
+        if plan.spec.startsInEmptyFolder, let folder = try makeDirectory(TaskFiles.directory) {
+            _ = lchown(folder, user.user, user.group)
+        }
         guard let work = plan.work else { return }
         var tree = plan.tree
         let top = Files.path(plan.home.project ?? work.target)

@@ -19,7 +19,9 @@ extension ContainerPlan {
         else { return spec }
         // Find the command's first word, which may follow the image's entrypoint.
         let index = spec.command.count - wanted.command.count
-        guard !finds(word, asProgram: index == 0) else { return files.imports.isEmpty ? nil : spec }
+        guard !finds(word, asProgram: index == 0) else {
+            return files.imports.isEmpty && files.carried == nil ? nil : spec
+        }
         let sent = "\(TaskFiles.directory)/\(name)"
         let isSame = word.utf8.contains(slash) && names(of: word, in: directory) == names(of: sent)
         if !isSame { spec.command[index] = sent }

@@ -22,7 +22,7 @@ enum DataChanges {
     static func remarks(in layers: [String]) -> [OutputRemark] {
         var (files, copies) = (PathTally(), PathTally())
         for layer in layers {
-            let lower = (Files.text("\(layer)/\(lowerFile)") ?? "").split(separator: "\0")
+            let isCopy = copyTest(in: layer)
             let place = Files.text("\(layer)/place") ?? ""
             var (pending, count) = ([""][...], 0)
             while count < searchedCountMax, let folder = pending.popFirst() {
@@ -34,7 +34,7 @@ enum DataChanges {
                     guard let status = Files.status("\(layer)/upper\(path)") else { continue }
                     if status.isDirectory {
                         pending.append(path)
-                    } else if !lower.contains(where: { isCopy(status, of: "\($0)\(path)") }) {
+                    } else if !isCopy(path) {
                         files.add(Array("\(place)\(path)".utf8))
                     } else if status.st_size >= copiedSizeBytesMin {
                         copies.add(Array("\(place)\(path)".utf8))
@@ -65,10 +65,16 @@ enum DataChanges {
         return ImportUnpacker.notice(clauses, about: files)
     }
 
-    /// Whether an upper-layer file is an unchanged copy, made when it was opened for writing.
-    private static func isCopy(_ status: stat, of path: String) -> Bool {
-        guard status.isFile, let old = Files.status(path) else { return false }
-        return (status.st_size, status.st_mtim.tv_sec, status.st_mtim.tv_nsec)
-            == (old.st_size, old.st_mtim.tv_sec, old.st_mtim.tv_nsec)
+    /// Tells whether a path in a layer is an unchanged copy, made when the file was opened for writing.
+    static func copyTest(in layer: String) -> @Sendable (String) -> Bool {
+        let lower = (Files.text("\(layer)/\(lowerFile)") ?? "").split(separator: "\0")
+        return { path in
+            guard let status = Files.status("\(layer)/upper\(path)"), status.isFile else {
+                return false
+            }
+            return lower.compactMap { Files.status("\($0)\(path)") }.contains {
+                (status.st_size, status.modifiedNanoseconds) == ($0.st_size, $0.modifiedNanoseconds)
+            }
+        }
     }
 }

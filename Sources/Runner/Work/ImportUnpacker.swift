@@ -30,6 +30,8 @@ struct ImportUnpacker {
     /// The paths written or deleted by the parent task whose results are being unpacked; `nil` if
     /// that task has no ancestors.
     private var changed: Set<TreePath>?
+    /// The files that hold the lines of several parents or members already.
+    private var sums: Set<TreePath> = []
     private var runFolders = RunFolders()
     /// The run folders that members of the current parent have made so far.
     private var usedRunFolders: Set<TreePath> = []
@@ -53,12 +55,21 @@ struct ImportUnpacker {
     /// - Throws: If a tree cannot be read or written, or lacks the path that is wanted.
     @discardableResult
     mutating func add(
-        _ imports: [ImportedFiles], above inputs: BlobDigest?, admit: (TreeProgress) throws -> Void
+        _ given: [ImportedFiles], above inputs: BlobDigest?, admit: (TreeProgress) throws -> Void
     ) throws -> Bool {
+        var imports = given
+        for index in imports.indices { try dropContinuedParts(of: &imports[index]) }
+        sums = try ParentAppends(blobs: blobs).unpack(imports, above: inputs, into: layers)
         for imported in imports.reversed() {
             changed = imported.ancestors?.isEmpty == false ? [] : nil
             try add(imported, admit: admit)
             try supersedeAncestors(of: imported)
+        }
+        if imports.allSatisfy(\.refusesClashes), let names = layers.clashes.text {
+            throw WorkInputs.Failure.task(
+                "earlier steps or their members have left several results for one path, such as \(names); "
+                    + "give each its own file, or take only the paths that this task needs, with --upload-from TASK:PATH"
+            )
         }
         leftOut.formUnion(outdated.intersection(deferred))
         var own: Set<TreePath> = []
@@ -85,6 +96,15 @@ struct ImportUnpacker {
         }
         deleted.missing = gone.filter { !layers.has($0) }
         return own.isDisjoint(with: outdated) && deleted.own.isDisjoint(with: deleted.missing)
+    }
+
+    /// Leaves out the members of a sequence whose files a later member has too.
+    private mutating func dropContinuedParts(of imported: inout ImportedFiles) throws {
+        guard imported.parts.count > 1,
+            let last = try imported.parts.lastIndex(where: { try marks(of: $0).isOfSequence })
+        else { return }
+        let earlier = try imported.parts[..<last].filter { try !marks(of: $0).isOfSequence }
+        imported.parts = earlier + imported.parts[last...]
     }
 
     private mutating func add(_ imported: ImportedFiles, admit: (TreeProgress) throws -> Void)
@@ -114,6 +134,7 @@ struct ImportUnpacker {
         var omitted = Set(folders).union(superseded[imported.parent] ?? [])
         // A project's .git is never downloaded, so dependent tasks do not get it either.
         if imported.ancestors != nil, path.isRoot { omitted.insert(try TreePath(".git")) }
+        if path.isRoot { omitted.insert(.held) }
         usedRunFolders = []
         for part in imported.parts {
             let suffix = ".task-" + (part.firstIndex.map { "\($0)" } ?? shortID)
@@ -138,8 +159,7 @@ struct ImportUnpacker {
         guard var paths = changed.take() else { return }
         let wanted = try TreePath(imported.path)
         for tree in imported.deletions?.marks ?? [] {
-            let deleted = try OutputMarks(tree, from: blobs.reader(of: tree)).deleted
-            paths.formUnion(deleted.filter(wanted.contains))
+            paths.formUnion(try blobs.marks(tree).deleted.filter(wanted.contains))
         }
         for ancestor in imported.ancestors ?? [] {
             superseded[ancestor, default: []].formUnion(paths)
@@ -227,8 +247,9 @@ struct ImportUnpacker {
         var changed = self.changed.take()
         let isFound = try layers.add(
             manifest, below: path, except: replaced, omitting: omitted,
-            deferring: { [outdated] in
+            deferring: { [outdated, sums] in
                 if marks.isMade($0) { changed?.insert($0) }
+                if suffix != nil, sums.contains($0) { return true }
                 if outdated.contains($0) { return leftOut.insert($0).inserted }
                 if remade.contains($0), marks.carried.contains($0) { return true }
                 return marks.unchanged.contains($0) && files.insert($0).inserted
@@ -245,7 +266,7 @@ struct ImportUnpacker {
     private mutating func marks(of part: OutputPart) throws -> OutputMarks {
         guard let tree = part.marks else { return OutputMarks() }
         if let latestMarks, latestMarks.tree == tree { return latestMarks.marks }
-        let marks = try OutputMarks(tree, from: blobs.reader(of: tree))
+        let marks = try blobs.marks(tree)
         latestMarks = (tree, marks)
         return marks
     }

@@ -85,8 +85,9 @@ struct InputLayers {
 
     /// Unpacks all parents' outputs as one layer, separate from the task's own inputs.
     private func merged(_ imports: [ImportedFiles], above own: BlobDigest?) throws -> String {
-        // The layer depends on the task's own inputs only if a parent has output marks.
-        let inputs = imports.contains { !$0.marks.isEmpty } ? own : nil
+        // The layer depends on the task's own inputs only if a parent has output marks, or appends may add up.
+        let isMixed = imports.contains { !$0.marks.isEmpty } || imports.flatMap(\.parts).count > 1
+        let inputs = isMixed ? own : nil
         var name = ByteWriter()
         name.string(inputs?.hex ?? "")
         name.list(imports) { writer, imported in
@@ -97,6 +98,7 @@ struct InputLayers {
             }
             writer.list(imported.marks) { $1.encode(into: &$0) }
             writer.bool(imported.ancestors != nil)
+            writer.bool(imported.refusesClashes)
             writer.bool(imported.deletions != nil)
             writer.bool(imported.deletions?.isSubmitter == true)
             writer.varint(UInt64(imported.omittedMemberCount))

@@ -4,8 +4,8 @@ import Model
 
 /// The results that a container has written into its root layer, and so outside `/work`.
 ///
-/// They join the outputs: the home's in `TreePath.taskHome`, and others in `TreePath.outside`. A task
-/// without `/work` starts in `/`, so its new files there keep their paths. Source: decision 146.
+/// They join the outputs: the home's in `TreePath.taskHome`, and others in `TreePath.outside`. For a
+/// task without files, they are the new ones in its working folder and in `/`. Source: decision 146.
 struct LayerResults {
     private let upper: String
     /// The task's home, as a path in the layer.
@@ -31,6 +31,9 @@ struct LayerResults {
         "var/spool", "var/tmp",
     ]
 
+    /// The working folder of a task without files, as a path in the layer.
+    private static let start = TreePath(valid: Array(TaskFiles.directory.utf8.dropFirst())) ?? .root
+
     /// The first letter of a field in the record.
     private enum Field: Character {
         case plain = "p"
@@ -44,7 +47,9 @@ struct LayerResults {
     /// Records what counts as a result; call it once the layer has the node's own files.
     static func record(_ plan: ContainerPlan, _ paths: ContainerPaths) throws(RunnerError) {
         let spec = plan.spec
-        guard spec.returnsNewFiles || plan.work != nil && !spec.localPaths.isEmpty else { return }
+        guard
+            spec.returnsNewFiles || plan.work != nil && (spec.isStrict || !spec.localPaths.isEmpty)
+        else { return }
         var fields: [(Field, [String])] = plan.tree.mounts.map { (.mountPoint, $0.target) }
         fields += spec.outsidePaths.compactMap(plan.tree.resolve).map { (.named, $0) }
         if plan.work == nil { fields.append((.plain, [])) }
@@ -87,7 +92,6 @@ struct LayerResults {
         reading source: some BlobSource
     ) throws -> FileListing {
         var (options, isFound) = (given, false)
-        options.isUntrusted = true
         options.filter = { path, status in
             let decision = decide(path, status, onlyNamed: onlyNamed)
             if decision == .include { isFound = true }
@@ -102,7 +106,9 @@ struct LayerResults {
         let tree = try TreePacker.pack([PackSource(path: upper)], into: writer, options: options)
         for (path, item) in try FileListing(tree.tree.digest, from: source).items {
             // `FileListing` adds the folders above the home again, if other results need them.
-            guard home.map(path.contains) != true, let place = place(of: path) else { continue }
+            guard home.map(path.contains) != true, !isPlain || path != Self.start,
+                let place = place(of: path)
+            else { continue }
             listing.items[place] = item
         }
         return listing
@@ -124,6 +130,9 @@ struct LayerResults {
 
     /// The path that an entry of the layer has among the outputs.
     private func place(of path: TreePath) -> TreePath? {
+        if isPlain, Self.start.containsOther(path) {
+            return TreePath(valid: Array(path.bytes.dropFirst(Self.start.bytes.count + 1)))
+        }
         guard let home, home.contains(path) else {
             return isPlain ? path : TreePath(valid: TreePath.outside.bytes + [0x2F] + path.bytes)
         }
@@ -136,6 +145,9 @@ struct LayerResults {
             return .skip
         }
         let isFolder = status.kind == .folder
+        if isPlain, Self.start.contains(path) {
+            return path == Self.start ? .descend : status.kind == nil ? .skip : .include
+        }
         if isFolder, home.map(path.contains) == true || named.contains(where: place.containsOther) {
             return .descend
         }
@@ -151,6 +163,20 @@ struct LayerResults {
         let isHidden =
             isPlain && !isInOwnHome ? path.bytes.first == UInt8(ascii: ".") : path.isHidden
         return isHidden ? .skip : isFolder ? .descend : status.kind == nil ? .skip : .include
+    }
+}
+
+extension TaskSpec {
+    /// Whether a task without files starts in an empty `/work` of its root layer.
+    ///
+    /// In `/`, a result in `tmp/` or `run/` could not be told from the system's files. Mounts are often named from there.
+    var startsInEmptyFolder: Bool {
+        returnsNewFiles && volumes.isEmpty && options.tmpfs.isEmpty && ranks == nil
+    }
+
+    /// The folder in which the program starts.
+    var startFolder: String {
+        workingDirectory ?? (startsInEmptyFolder ? TaskFiles.directory : "/")
     }
 }
 

@@ -27,13 +27,7 @@ struct OutputRemarks {
             if !file.isEmpty { tally.add(Array(file.utf8)) }
             remarks.append(OutputRemark(.killedWriter, detail: tally.text ?? ""))
         }
-        let layers = Files.names(in: paths.softwareLayers).sorted().map {
-            "\(paths.softwareLayers)/\($0)"
-        }
-        remarks += DataChanges.remarks(in: layers.filter(DataChanges.isDataSet))
-        remarks +=
-            DiscardedFiles(of: paths, layers: layers.filter { !DataChanges.isDataSet($0) })
-            .remarks
+        remarks += HeldFiles(of: paths).remarks
         remarks += [HomeLookups(of: paths).remark].compactMap { $0 }
         if let locale = Files.read(paths.missingLocaleFile) {
             var tally = PathTally()

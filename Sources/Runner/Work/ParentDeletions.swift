@@ -18,7 +18,7 @@ struct ParentDeletions {
         for imported in imports {
             guard let deletions = imported.deletions else { continue }
             let deleted = try deletions.marks.reduce(into: Set<TreePath>()) {
-                $0.formUnion(try OutputMarks($1, from: blobs.reader(of: $1)).deleted)
+                $0.formUnion(try blobs.marks($1).deleted)
             }
             guard !deleted.isEmpty else { continue }
             parents.append(

@@ -114,8 +114,8 @@ final class WorkInputs: Sendable {
             }
             if let carried = files.carried {
                 try write(quotaBytes: quotaBytes, options) {
-                    try CheckpointUnpacker.restore(
-                        carried, into: folder, options: options, from: blobs, admit: $0)
+                    try CarriedWork(folder: folder, blobs: blobs)
+                        .restore(carried, for: plan.spec, options: options, admit: $0)
                 }
             }
             if let spec = plan.spec.checkpoint, let tree = spec.start?.tree.digest {

@@ -93,8 +93,15 @@ final class WorkOutputs: Sendable {
         let found = try? MarkFinder(folder: folder, files: files, blobs: blobs)
             .find(for: tree.entryCount == 0 ? nil : tree, hidden: checkpoint?.rolledBackPaths ?? [])
         var marks = found?.0 ?? OutputMarks()
+        try CarriedWork(folder: folder, blobs: blobs).mark(&marks)
         var outputs = try adding(
             LayerResults(of: paths), to: tree, marks, onlyNamed: !files.downloads.isEmpty)
+        let held = HeldFiles(of: paths)
+        if held.hasFiles {
+            outputs.files = try adding(to: outputs.files) {
+                try held.pack(into: $0, $1, reading: blobs.treeSource)
+            }
+        }
         outputs.remarks += [unmatched].compactMap { $0 } + (found?.1 ?? [])
         marks.looked = HomeLookups(of: paths).names
         if !marks.isEmpty {
@@ -123,21 +130,8 @@ final class WorkOutputs: Sendable {
     ) throws -> AttemptOutputs {
         var outputs = AttemptOutputs(files: work?.entryCount == 0 ? nil : work)
         guard let layer else { return outputs }
-        try limit.run { ticket in
-            let writer = blobs.writer(for: .outputs)
-            var options = PackOptions()
-            (options.progress, options.sizeBytesMax) = ({ ticket.admit($0) }, sizeBytesMax)
-            var listing = try layer.pack(
-                onlyNamed: onlyNamed, into: writer, options, reading: blobs.treeSource)
-            guard !listing.items.isEmpty else { return }
-            if let others = try outputs.files.map({
-                try FileListing($0.digest, from: blobs.treeSource)
-            }) {
-                listing.items.merge(others.items) { own, _ in own }
-            }
-            let tree = try listing.write(into: writer)
-            try writer.commit(tree)
-            outputs.files = tree
+        outputs.files = try adding(to: outputs.files) {
+            try layer.pack(onlyNamed: onlyNamed, into: $0, $1, reading: blobs.treeSource)
         }
         guard let tree = outputs.files?.digest, outputs.files != work || !layer.named.isEmpty
         else { return outputs }
@@ -153,6 +147,27 @@ final class WorkOutputs: Sendable {
         return outputs
     }
 
+    /// Stores a tree that has the entries of `others`, and those that `pack` stores.
+    private func adding(
+        to others: FileTree?, _ pack: (TreeWriter, PackOptions) throws -> FileListing
+    ) throws -> FileTree? {
+        try limit.run { ticket in
+            let writer = blobs.writer(for: .outputs)
+            var options = PackOptions()
+            (options.progress, options.sizeBytesMax) = ({ ticket.admit($0) }, sizeBytesMax)
+            options.isUntrusted = true
+            var listing = try pack(writer, options)
+            guard !listing.items.isEmpty else { return others }
+            if let others {
+                let items = try FileListing(others.digest, from: blobs.treeSource).items
+                listing.items.merge(items) { own, _ in own }
+            }
+            let tree = try listing.write(into: writer)
+            try writer.commit(tree)
+            return tree
+        }
+    }
+
     /// A remark on the patterns of `--download` that a program which has succeeded left unmatched.
     private func unmatchedPatterns(of files: TaskFiles, in tree: FileTree, _ paths: ContainerPaths)
         throws -> OutputRemark?
@@ -165,6 +180,11 @@ final class WorkOutputs: Sendable {
             let reader = try blobs.reader(of: tree.digest)
             patterns = try DownloadGlobs(patterns).unmatched(
                 in: TreeManifest(root: tree.digest, from: reader), from: reader)
+        }
+        if !patterns.isEmpty, files.inputs != nil {
+            // A pattern may be meant for what the task deletes.
+            let deleted = try paths.work.view { try DeletedInputs(in: $0, changes: $1).paths }
+            patterns = try DownloadGlobs.unmatched(patterns, among: deleted)
         }
         return patterns.reduce(into: PathTally()) { $0.add(Array($1.utf8)) }.wholeText.map {
             OutputRemark(.unmatched, detail: $0)

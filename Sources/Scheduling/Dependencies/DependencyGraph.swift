@@ -50,6 +50,8 @@ struct DependencyGraph: Sendable {
             if dependency.upload != nil { needsOutputs = true }
             if dependency.condition != .start { needsEnd = true }
             if dependency.condition == .member { needsMembers = true }
+            // Only the summary of an array that was stopped says which of its chunks have run.
+            if dependency.upload != nil, dependency.condition != .success { needsMembers = true }
         }
 
         func isMet(by kind: TaskOutcome.Kind) -> Bool {
@@ -306,6 +308,7 @@ struct DependencyGraph: Sendable {
         }
         guard hasResults || !edge.needsOutputs else {
             lackingResults.insert(parent)
+            if edge.needsMembers { lackingEnds.insert(parent) }
             return
         }
         guard !edge.needsMembers || ParentProgress(parent: record, table: table).areEndsKnown else {

@@ -2,7 +2,7 @@ import Model
 import Table
 
 /// Protects an array's outputs from removal while a retry of the array is unfinished, or another
-/// task needs that retry's files.
+/// task needs that retry's files; and the outputs that a sequence goes on from.
 struct RetryPins: Sendable {
     /// For each retry of an array, the earlier arrays that it keeps from being collected.
     private var retried: [TaskID: [TaskID]] = [:]
@@ -12,11 +12,16 @@ struct RetryPins: Sendable {
     /// Updates which earlier arrays a retry keeps from collection, after its state has changed.
     ///
     /// - Returns: The arrays that may have been pinned or unpinned.
-    mutating func update(_ task: TaskID, _ record: TaskRecord?, areOutputsNeeded: Bool) -> [TaskID]
-    {
+    mutating func update(_ task: TaskID, _ table: TaskTable, areOutputsNeeded: Bool) -> [TaskID] {
         var wanted: [TaskID] = []
+        let record = table.record(task)
         if let record, !record.kind.isFolded, record.outcome == nil || areOutputsNeeded {
             wanted = record.spec.retried.map(\.id)
+        }
+        if let record, record.outcome == nil, record.spec.continuesFiles {
+            wanted += [record.isSchedule ? table.continuedRun(of: task)?.id : task].compactMap {
+                $0
+            }
         }
         let former = retried[task] ?? []
         guard wanted != former else { return [] }

@@ -75,9 +75,10 @@ package struct StartGate: Sendable {
     ) -> [Action] {
         let record = table.record(task)
         var changes = graph.update(task, record, table)
-        for retry in [task] + changes.uploadSources {
+        let schedule = record?.outcome == nil ? nil : record?.spec.owningSchedule
+        for retry in [task, schedule].compactMap({ $0 }) + changes.uploadSources {
             changes.uploadSources += retries.update(
-                retry, retry == task ? record : table.record(retry),
+                retry, table,
                 areOutputsNeeded: graph.areOutputsNeeded(of: retry))
         }
         return delays.update(task, record) + apply(changes, table, ring, at: now)

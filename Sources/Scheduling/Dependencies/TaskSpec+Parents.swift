@@ -71,11 +71,8 @@ extension Dependency {
         guard condition != .start else {
             throw Refusal(.invalid, "\(refused) before it has ended; use another condition")
         }
-        guard condition == .success || record.spec.array == nil else {
-            throw Refusal(
-                .invalid,
-                "\(refused), which is an array, unless it succeeds; use the condition success for it"
-            )
+        guard condition != .member else {
+            throw Refusal(.invalid, "\(refused) member by member; use the condition success or any")
         }
         guard record.spec.files != nil else {
             throw Refusal(

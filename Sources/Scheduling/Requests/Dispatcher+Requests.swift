@@ -210,8 +210,8 @@ extension Dispatcher {
     ) throws(Refusal) -> Submission {
         let (known, wall) = (context.table.record(task)?.submittedSpec, context.moment.wall)
         if known == nil { try context.membership.checkTasksStayInRelease() }
-        if known == nil, !spec.outsidePaths.isEmpty {
-            try context.membership.requireUpgrade(to: "bring back \(spec.outsidePaths[0])")
+        if known == nil, let novelty = spec.novelty(context.table) {
+            try context.membership.requireUpgrade(to: novelty)
         }
         var spec = try context.content.data.catalog.resolving(spec, known: known, at: wall)
         spec.prepareForUpdates(known: known, at: wall)
@@ -250,5 +250,21 @@ extension Dispatcher {
         else { return [] }
         let holders = context.content.likelyHolders(of: tree.digest, from: context.table.node)
         return Array(Set(holders).sorted().prefix(TaskSpec.dataHoldersMax))
+    }
+}
+
+extension TaskSpec {
+    /// What the task asks for that the previous release cannot do.
+    fileprivate func novelty(_ table: TaskTable) -> String? {
+        if let path = outsidePaths.first { return "bring back \(path)" }
+        if isSequence { return "pass files from one member or run to the next" }
+        if schedule != nil, let mount = data.first(where: { $0.version == nil }) {
+            return "give a schedule the newest version of \(mount.name)"
+        }
+        let takesFailedMembers = dependencies.contains {
+            $0.upload != nil && $0.condition != .success
+                && table.record($0.parent)?.spec.array != nil
+        }
+        return takesFailedMembers ? "pass on the files of an array that may fail" : nil
     }
 }

@@ -39,7 +39,10 @@ struct Submission: Sendable {
         }
         try resolved.resolveRanks()
         try resolved.checkCheckpoints()
-        if resolved.checkpoint != nil || !resolved.data.isEmpty, resolved.files == nil {
+        let needsFolder =
+            resolved.checkpoint != nil || !resolved.data.isEmpty
+            || resolved.isSequence && resolved.returnsNewFiles
+        if needsFolder, resolved.files == nil {
             resolved.files = TaskFiles(inputs: nil)
         }
         if known == nil { try resolved.checkPlace(as: task, in: table) }

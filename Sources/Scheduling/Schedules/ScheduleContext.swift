@@ -1,3 +1,4 @@
+package import Content
 package import Model
 package import Table
 
@@ -11,6 +12,7 @@ package struct ScheduleContext {
     /// Why the nodes' clocks do not agree on the time, if they don't.
     let disagreement: String?
     let ring: CandidateRing
+    let data: DataCatalog
     /// Whether the node takes work; one that is leaving writes no runs.
     let isActive: Bool
     let mutation: NodeMutation?
@@ -18,11 +20,13 @@ package struct ScheduleContext {
 
     /// Reads the clocks at this instant.
     package init(
-        _ clock: NodeClock, _ ring: CandidateRing, isActive: Bool, mutation: NodeMutation?,
+        _ clock: NodeClock, _ ring: CandidateRing, _ data: DataCatalog, isActive: Bool,
+        mutation: NodeMutation?,
         at now: Instant
     ) {
         self.now = now
         self.ring = ring
+        self.data = data
         wall = clock.wall.time(at: now)
         agreedTime = clock.agreedTime(at: now)
         disagreement = agreedTime == nil ? clock.disagreement(at: now) : nil

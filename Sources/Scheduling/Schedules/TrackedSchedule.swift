@@ -1,3 +1,4 @@
+import Content
 import Cron
 import Lock
 import Model
@@ -45,7 +46,15 @@ struct TrackedSchedule: Sendable {
 
     /// The verdict on one of the schedule's unclaimed runs.
     func verdict(of run: TaskRecord, _ rules: RunRules, _ context: ScheduleContext) -> RunVerdict {
-        if let due = run.due { return rules.verdict(of: run, due: due, mutation: context.mutation) }
+        if let due = run.due {
+            let verdict = rules.verdict(of: run, due: due, mutation: context.mutation)
+            guard verdict == .start, rules.schedule.spec.continuesFiles, !due.isRepeat,
+                !context.mutation.isOn(.skipsUnknownPredecessor),
+                calendar.firstUnsettled(from: next, isOverlapAllowed: false, rules.table)
+                    < run.birth.sequence
+            else { return verdict }
+            return .wait("this node has not heard how the run before it has ended")
+        }
         let verdict = rules.verdict(ofManual: run)
         guard verdict == .start, rules.policy.overlap == .forbid, context.ring.count > 1,
             manualHolds[run.id].map({ $0 > context.now }) ?? true
@@ -116,8 +125,10 @@ struct TrackedSchedule: Sendable {
             submitted = dueTime
         }
         guard isTurn(for: id, context, &step) else { return }
+        var spec = rules.schedule.spec
+        if !context.mutation.isOn(.keepsFirstDataVersion) { context.data.renewVersions(in: &spec) }
         let submission = run.calendar.submission(
-            run.sequence, due: run.minute, spec: rules.schedule.spec, time: submitted)
+            run.sequence, due: run.minute, spec: spec, time: submitted)
         step.actions.append(.table(.schedule(ScheduleWrite(kind: .run(id, submission)))))
     }
 

@@ -79,6 +79,13 @@ extension TaskRecord {
             || !kind.standsForItself
     }
 
+    /// Whether an ended task has left a log and no file; an array's record does not list its members' logs.
+    var hasOnlyPrinted: Bool {
+        guard spec.isStrict, isListed, spec.submittingTask == nil, let outcome else { return false }
+        let outputs = outcome.reason.outputs
+        return spec.array != nil || outputs.files == nil && outputs.log != nil
+    }
+
     /// The results of a task or rank, even before its close is committed.
     var ownResults: [KeptResult] {
         guard mayLeaveFiles, spec.arrayRole == nil else { return [] }

@@ -12,6 +12,8 @@ package struct ScheduleIndex: Sendable {
 
     private(set) var schedules: Set<TaskID> = []
     private var runs: [TaskID: Runs] = [:]
+    /// The run of each schedule that is due for collection, and stays for its files.
+    var heldRuns: [TaskID: TaskID] = [:]
     /// The schedules with a run that has ended since the last call of `takeGrown`.
     private var grown: Set<TaskID> = []
 

@@ -221,8 +221,11 @@ struct TaskHistory: Sendable {
 
     // MARK: Awaited results
 
-    /// The retention of a task without unfetched results.
-    func retention(of record: TaskRecord) -> Duration { record.spec.retention ?? retention }
+    /// The retention of a task without unfetched results; a log that is the only result stays as long as those.
+    func retention(of record: TaskRecord) -> Duration {
+        record.spec.retention ?? (record.hasOnlyPrinted ? limits.awaitedRetention : nil)
+            ?? retention
+    }
 
     /// The retention of a task with unfetched results; `nil` if the normal one applies.
     func awaitedRetention(of record: TaskRecord) -> Duration? {

@@ -43,6 +43,7 @@ extension TaskTable {
         guard let record = tasks[id], closed.isDue(record, at: io.now), !isKeptForTask(record)
         else { return }
         if !configuration.mutation.isOn(.collectsNeededParents), dependents.hold(id) { return }
+        if holds(continued: record) { return }
         guard record.revision <= stable, hasRoom(forCollected: record.births), !untold.contains(id)
         else { return closed.postpone(id, until: io.now + configuration.repairInterval * 4) }
         if let lapse = closed.lapse(of: record) { io.emit(.resultsLapsed(id, lapse)) }

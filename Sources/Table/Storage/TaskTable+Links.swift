@@ -14,6 +14,7 @@ extension TaskTable {
             dependents.insert(record.id, continuing: submission.content.spec.retried)
         }
         schedules.update(record)
+        releaseContinuedRun(beside: record.id, submission.content.spec, at: now)
         lookup.insert(record.id, submission.content.spec)
         // A chunk is not indexed as a dependent, since its array has the same parents and outlives
         // it.
@@ -44,6 +45,7 @@ extension TaskTable {
     mutating func unlink(_ id: TaskID, _ spec: TaskSpec, at now: Instant) {
         if spec.array != nil { birthIndex.remove(PartNames(array: id).collectionMark.dot) }
         schedules.remove(id, spec)
+        releaseContinuedRun(beside: id, spec, at: now)
         lookup.remove(id, spec)
         releaseParents(of: id, spec.dependencies, at: now)
         for array in dependents.remove(id, continuing: spec.retried) {

@@ -27,7 +27,7 @@ struct FileScenario: Sendable {
             printf '#!/bin/sh\necho local\n' >bin/ls
             chmod +x bin/ls
             [ "$(client run ./bin/ls -d usr)" = usr ]
-            [ "$(client run pwd)" = / ]
+            [ "$(client run pwd) $(client run --workdir / pwd)" = "/work /" ]
             """#),
         FileScenario(
             "uploads are renamed, and only matching files come back",

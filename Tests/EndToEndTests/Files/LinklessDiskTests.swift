@@ -20,7 +20,7 @@ struct LinklessDiskTests {
                 trap 'cd "$OWN/work"; umount stick; losetup --detach "$device"' EXIT
                 mount.exfat-fuse "$device" stick
                 cd stick
-                exits 0 client run --name linked --here sh -c 'echo 1 >a; ln -s a latest; echo 2 >z'
+                exits 125 client run --name linked --here sh -c 'echo 1 >a; ln -s a latest; echo 2 >z'
                 holds a 1; holds z 2; [ "$(ls | xargs)" = 'a z' ]
                 said 'left out latest -> a, since .* has no links'
                 hint=$(grep -o 'client cp .* FOLDER' "$OWN/errors")

@@ -72,7 +72,7 @@ struct LocalSafetyTests {
         client cp "$id:"; holds ../notes/todo y
         mkdir ../other; ln -sfn ../other far; exits 0 client cp "$id:"; said 'kept far'
         ln -s ../other/typed typed; client cp "$id:far/todo" typed; holds ../other/typed y
-        id=$(client run -d --array 1-2 --max-parallel 1 --download x sh -c \
+        id=$(client run -d --array 1-2 --download x sh -c \
             '[ $MAGPIE_ARRAY_INDEX = 2 ] || exec ln -s ../other x; mkdir x; echo >x/f')
         client wait "$id"; exits 1 client cp "$id:x" new; said 'made new a link'
         [ "$(ls ../other)" = typed ]

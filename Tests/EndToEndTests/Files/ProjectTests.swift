@@ -66,8 +66,8 @@ struct ProjectTests {
             exits 0 client run sh -c 'cat ../data/*.csv ../node_modules/m >../results/sum; pwd >where'
             holds ../results/sum "$(printf '1\n2\nm')"; holds where "$PWD"
             holds ../.magpie/replaced/*/results/sum good
-            [ "$(client run --no-project pwd)" = / ]
-            [ "$(client run --with-client client run pwd)" = / ]
+            [ "$(client run --no-project pwd)" = /work ]
+            [ "$(client run --with-client client run pwd)" = /work ]
             [ "$(client run --with-client sh -c 'cd ..; client run --here cat data/a.csv')" = 1 ]
             client slurm sbatch -W -o job.txt --wrap ls
             grep -x where job.txt
@@ -190,7 +190,7 @@ struct ProjectTests {
                 exits 125 client run true; said 'magpie.toml, line 2: '
             done
             [ "$(client status @last -o name)" = $last ]
-            chown nobody magpie.toml; exits 0 client run pwd >../out; said 'another user'; holds ../out /
+            chown nobody magpie.toml; exits 0 client run pwd >../out; said 'another user'; holds ../out /work
             cd ..; exits 1 env HOME="$PWD" client init; [ ! -e magpie.toml ]
             """#),
         FileScenario(

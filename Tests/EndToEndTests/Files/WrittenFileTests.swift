@@ -16,9 +16,13 @@ struct WrittenFileTests {
     private static let merges = [
         "adds_up_appends", "fails_for_two_results", "spares_excluded_files",
     ]
-    private static let failures = ["fails_for_lost_work", "leaves_helpers_alone"]
+    private static let failures = [
+        "fails_for_lost_work", "leaves_helpers_alone", "holds_what_has_no_place",
+    ]
+    private static let sequences = ["runs_members_in_sequence", "runs_jobs_in_sequence"]
+    private static let steps = ["continues_a_schedule", "passes_on_what_members_wrote"]
 
-    @Test(arguments: [places, merges, failures])
+    @Test(arguments: [places, merges, failures, sequences, steps])
     func `results are those of the shell, or the run fails`(checks: [String]) async throws {
         try await TestCluster.run(of: 1) { try await $0.play(checks, of: ["Home", "Written"]) }
     }
@@ -34,7 +38,8 @@ struct WrittenFileTests {
         try await Checkout.withScratchDirectory { folder in
             try await TestCluster.run(of: 1, user: try TestUser(kind, in: folder)) {
                 try await $0.play(
-                    Self.places + Self.merges + Self.failures, of: ["Home", "Written"])
+                    Self.places + Self.merges + Self.failures + Self.sequences + Self.steps,
+                    of: ["Home", "Written"])
             }
         }
     }

@@ -62,6 +62,22 @@ final class SyncDay {
         try await command { try await watching { try await end() } }
     }
 
+    /// Lets `exec` fetch a result, and ends the task with only an older checkpoint; returns what the user has then.
+    func loseNodeAfterResult() async throws -> String? {
+        let name = Self.names[3]
+        try await command { try submit() }
+        try await command { try write("older", name, in: work) }
+        let tree = try Self.outputs(in: work, beside: inputs, cluster)
+        try await command { try write("newer", name, in: work) }
+        try await command { try await sync(isCut: false).fetch() }
+        view.state = .canceled
+        publish()
+        var part = ResultPart(writer: .task, files: tree, attempt: view.attempt)
+        (part.isCheckpoint, part.standsIn) = (true, true)
+        try await command { try await merge(part) }
+        return Files.text("\(home)/\(name)")
+    }
+
     /// Runs one step as a new client process would, at a later time than the last.
     private func command(_ body: () async throws -> Void) async throws {
         var user = LocalUser(

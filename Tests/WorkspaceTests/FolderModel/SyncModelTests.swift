@@ -33,6 +33,17 @@ import Testing
         return failure
     }
 
+    @Test func `a checkpoint does not replace a newer result that exec has fetched`() async throws {
+        let cluster = ModelCluster()
+        try await FakeNode.run { request, _ in
+            try cluster.answer(request)
+        } _: { _, connection in
+            let day = try SyncDay(seed: 1, mutation: nil, cluster, connection)
+            #expect(try await day.loseNodeAfterResult() == "newer", "\(day.story)")
+            #expect(day.story.contains("newer than the task's last checkpoint"))
+        }
+    }
+
     @Test(arguments: Array(stride(from: seeds.lowerBound, through: seeds.upperBound, by: 50)))
     func `no sequence of edits on both sides loses a version`(first: UInt64) async throws {
         if let failure = try await play(first...min(first + 49, Self.seeds.upperBound)) {

@@ -21,13 +21,18 @@ struct DataCommand: AsyncParsableCommand {
             DataListCommand.self, DataPutCommand.self, DataGetCommand.self, DataRemoveCommand.self,
         ], defaultSubcommand: DataListCommand.self)
 
-    /// Names the schedules that go on using a version whose `NAME@VERSION` starts with `prefix`.
+    /// Names the schedules that go on using a version whose `NAME@VERSION` starts with `prefix`,
+    /// and those that need the newest version of a set that is removed.
     static func noteSchedules(using prefix: String, except current: String = "", _ node: Connection)
         async
     {
         for schedule in (try? await node.schedules()) ?? [] {
             let mounts = try? await node.schedule(schedule.id).spec?.data
             let labels = (mounts ?? []).map { String($0.prefix { $0 != ":" }) }
+            if current.isEmpty, labels.contains(where: { "\($0)@" == prefix }) {
+                Output.notice(
+                    "the runs of the schedule \(schedule.name) will fail without that data set")
+            }
             guard let label = labels.first(where: { $0.hasPrefix(prefix) && $0 != current })
             else { continue }
             Output.notice(

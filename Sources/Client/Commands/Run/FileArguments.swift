@@ -24,8 +24,8 @@ struct FileArguments: ParsableArguments {
     @Option(
         help: ArgumentHelp(
             "Put the output files of another task or array in /work, or only PATH of them. "
-                + "Implies --after, unless --after-any or --after-failure names a parent with "
-                + "--checkpoint. Repeatable.", valueName: "task[:path]"))
+                + "Implies --after, unless --after-any or --after-failure names it. Repeatable.",
+            valueName: "task[:path]"))
     var uploadFrom: [String] = []
     @Option(
         help: ArgumentHelp(

@@ -14,8 +14,8 @@ struct ScheduleAddCommand: SubmittingCommand {
         discussion: """
             Prints the schedule's ID. Options must come before the command. Those of 'client run' \
             apply to each run, except --name, --stdin, --tty, --at, --upload-from and --restart \
-            always. Files are uploaded and the image is looked up once, now; get a run's output \
-            files with 'client cp'. To change a schedule, remove it and add it again.
+            always. Files are uploaded and the image is looked up once, now. Without overlap, each run \
+            starts from the files of the last complete one; get them with 'client cp'. To change a schedule, remove it and add it again.
 
             The expression has the five fields of crontab(5): minute, hour, day of month, month \
             and day of week. It may also be @hourly, @daily, @weekly, @monthly or @yearly.
@@ -103,12 +103,7 @@ struct ScheduleAddCommand: SubmittingCommand {
         var run = try sharedRequest(for: .schedule)
         run.settleDefaults(for: .schedule)
         run.files.noDelete = true
-        if run.files.here, CommandText(run.spec.command).appends {
-            Output.notice(
-                "each run starts from the files as they are now, so appending to a file does not collect "
-                    + "the rows of several runs, unless it has a first line now; give it one, or put the date into its name"
-            )
-        }
+        if overlap != "allow", run.spec.nodes == nil { run.spec.sequence = true }
         var request = AddScheduleRequest(cron: cron, spec: try run.checkedSpec())
         (request.timeZone, request.overlap, request.ack) = (zone, overlap, ack)
         request.deadlineSeconds = try RunRequest.reading("--deadline", deadline, Quantities.seconds)

@@ -111,6 +111,7 @@ package struct JobFetch {
     private func fetch(_ part: JobList.Part, into folder: String?, _ logs: LocalLogs?) async throws
     {
         let task = try await connection.task(part.id)
+        if task.has(.wrongResult) { FileNotices.show(task) }
         var loss: JobLoss?
         do {
             if let folder { try await copy(task, into: folder) }

@@ -105,9 +105,10 @@ struct JobDependencies {
             ? parent.jobFolder != folder.path : parent.spec?.resultFolder != folder.top:
             return [wait]
         case _
-        where parent.array == nil && option != .after
-            && parent.command.first == TaskClient.supervisor:
+        where option != .after && parent.command.first == TaskClient.supervisor:
             return [wait, upload]
+        case .afterany where folder.project != nil, .afternotok where folder.project != nil:
+            return [wait]
         default:
             Output.error(
                 "warning: the job will lack the files of job \(number); to have them, use afterok or a shared folder"

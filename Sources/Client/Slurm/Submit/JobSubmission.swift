@@ -77,6 +77,7 @@ struct JobSubmission {
     func end(of task: TaskView) async throws -> TaskView {
         var waiter = TaskWaiter(of: [task], connection)
         let ended = try await waiter.end(of: task.id)
+        if ended.has(.wrongResult) { FileNotices.show(ended) }
         if !folder.isShared, ended.outputs?.files != nil || ended.array != nil {
             let copy = TaskCopy(of: ended.id, to: folder.project?.way() ?? ".", connection)
             if try await copy.run().isWrong, ended.state == .complete { throw ClientExit(125) }

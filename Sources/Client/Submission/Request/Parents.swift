@@ -19,7 +19,7 @@ enum Parents {
             dependency.task = ids[name] ?? name
             if seen.insert(dependency).inserted { resolved.append(dependency) }
         }
-        resolved = try await takingStoredFiles(resolved, connection)
+        resolved = takingStoredFiles(resolved)
         let failing = Set(resolved.filter { $0.condition == "failure" }.map(\.task))
         if let both = resolved.first(where: { $0.condition == nil && failing.contains($0.task) }) {
             throw InvalidInput(
@@ -29,30 +29,16 @@ enum Parents {
         return resolved
     }
 
-    /// Copies each `--after-*` condition to the `--upload-from` of the same parent, which then passes on
+    /// Copies each `--after-any` or `--after-failure` to the `--upload-from` of the same parent, which then passes on
     /// whatever it has stored.
-    private static func takingStoredFiles(
-        _ dependencies: [DependencyView], _ connection: Connection
-    )
-        async throws -> [DependencyView]
-    {
+    private static func takingStoredFiles(_ dependencies: [DependencyView]) -> [DependencyView] {
         var merged = dependencies
-        for wait in dependencies where wait.condition != nil {
+        for wait in dependencies where ["any", "failure"].contains(wait.condition) {
             let uploads = merged.indices.filter {
                 merged[$0].task == wait.task && merged[$0].upload != nil
                     && merged[$0].condition == nil
             }
             guard !uploads.isEmpty else { continue }
-            let parent = try await connection.findTask(wait.task)
-            guard parent.array == nil,
-                wait.condition != "start"
-            else {
-                guard wait.condition != "failure" else { continue }
-                Output.notice(
-                    "task \(wait.task) must still complete, since --upload-from takes files "
-                        + "from a failed parent only if that is a single task")
-                continue
-            }
             for index in uploads { merged[index].condition = wait.condition }
             merged.removeAll { $0 == wait }
         }

@@ -66,6 +66,17 @@ package struct RunRequest {
             throw ClientFailure(run: refusal)
         }
         spec.dependencies = parents.nonEmpty
+        // A Python executor reads each member's results by itself.
+        if (try? spec.array?.array().parallelMax) == 1, files.apart == nil,
+            ProcessInfo.processInfo.environment["MAGPIE_EXECUTOR"] == nil
+        {
+            spec.sequence = true
+        }
+        // A task that has only an image, a volume or a folder on its node leaves no files to pass on.
+        let isBare = [spec.image, spec.rootfs, spec.workdir, spec.volumes?.first].allSatisfy {
+            $0 == nil
+        }
+        if spec.files == nil, !isBare { spec.sequence = nil }
         return spec
     }
 

@@ -17,8 +17,11 @@ struct ConflictLines {
 
     /// Advice for when several array members write the same path.
     static let apartAdvice = "to give each member its own folder, add --apart DIR"
+    private static let appendAdvice =
+        "appended lines add up only in a file that you send with a first line"
     private static let clashAdvice =
-        "to run them in turn in one folder, add --chunk with their number; " + apartAdvice
+        appendAdvice + "; to run the members in turn in one folder, add --chunk with their number; "
+        + apartAdvice
     /// The maximum number of conflicting versions listed in one line, besides the winning file.
     private static let namedMax = 9
 
@@ -32,14 +35,13 @@ struct ConflictLines {
         let (path, other) = (
             DownloadNotices.shown(conflict.path), DownloadNotices.shown(conflict.savedAs)
         )
-        // Tools keep their own records below dot names, and no result depends on those.
-        let isClash =
-            conflict.clash.map { !$0.isHidden && !KnownTools.isTrackers("\($0)") } == true
+        let isClash = conflict.clash?.isToolRecord == false
         hasClash = hasClash || isClash
         let change =
             conflict.clash == nil
             ? "has changed since the task was submitted" : "another \(noun ?? "task") wrote too"
-        let advice = !mayPart ? nil : isClash ? Self.clashAdvice : Self.apartAdvice
+        let apart = isClash ? Self.clashAdvice : Self.apartAdvice
+        let advice = mayPart ? apart : isClash ? Self.appendAdvice : nil
         if let index = lines.firstIndex(where: {
             ($0.reason, $0.isClash) == (conflict.reason, isClash)
         }) {

@@ -22,6 +22,8 @@ package final class Download: @unchecked Sendable {
     private var outcome = DownloadOutcome()
     private var fetched: FetchedResults
     private var missing = MissingParts()
+    /// Whether the last ended part has continued the files of those before it.
+    private var isInSequence = false
     private lazy var memberFolders = MemberFolders(
         in: plan.path, grid: try? task.spec?.checkedGrid())
     private lazy var sharing = PartSharing(of: task, session)
@@ -63,10 +65,10 @@ package final class Download: @unchecked Sendable {
                 return hasRoom
             }
             due.removeFirst(batch.count)
-            try await reader.blocking { [self] in
+            let wanted = try await reader.blocking { [self] in
                 try session.writing.withLock { _ in try prefetch(batch) }
             }
-            for part in batch {
+            for part in wanted {
                 try await merge(part)
                 doneCount.add(1, ordering: .relaxed)
             }
@@ -147,12 +149,17 @@ package final class Download: @unchecked Sendable {
             path: path, isApart: true, backups: (plan.path, LocalPath(path).names.suffix(1)))
     }
 
-    /// Fetches the parts' manifests and queues their blobs for download.
+    /// Fetches the parts' manifests, queues their blobs for download, and returns the parts to merge.
     ///
     /// Errors other than `Unreachable` are left for the merge to report.
-    private func prefetch(_ parts: ArraySlice<ResultPart>) throws(Unreachable) {
+    private func prefetch(_ batch: ArraySlice<ResultPart>) throws(Unreachable) -> [ResultPart] {
+        var parts = Array(batch)
         do {
             try reader.fetchManifests(of: parts)
+            if task.spec?.sequence == true, session.rounds == nil {
+                parts = try reader.joiningSequence(in: parts)
+                doneCount.add(batch.count - parts.count, ordering: .relaxed)
+            }
             for part in parts where parts.count > 1 {
                 guard let files = part.files, let prefetch = reader.prefetch,
                     prefetch.hasManifest(of: try files.tree().digest)
@@ -167,14 +174,18 @@ package final class Download: @unchecked Sendable {
         } catch let error as Unreachable {
             throw error
         } catch {}
+        return parts
     }
 
     private func merge(_ part: ResultPart) async throws {
         do {
             let isWhole = try await reader.blocking { [self] in try write(part) }
-            guard isWhole, hasEnded(part), let digest = part.resultDigest else { return }
-            fetched.add(digest, chunk: part.share?.number)
-            if fetched.isDue { reportFetched() }
+            for result in [part] + part.continued where isWhole && hasEnded(part) {
+                if let digest = result.resultDigest {
+                    fetched.add(digest, chunk: result.share?.number)
+                }
+                if fetched.isDue { reportFetched() }
+            }
         } catch {
             let isInterrupted = reader.interruption.signal != nil || ClientFailure(error).code > 128
             guard part.writer != .task, !(error is Unreachable), !isInterrupted else { throw error }
@@ -206,6 +217,10 @@ package final class Download: @unchecked Sendable {
         var part = given
         part.attempt = part.attempt ?? task.attempt
         let marks = try reader.marks(of: part)
+        if !part.isRound {
+            isInSequence = marks.isOfSequence
+            outcome.unmatched = try DownloadGlobs.unmatched(outcome.unmatched, among: marks.deleted)
+        }
         return try session.changing(until: reader.interruption) {
             if !part.isRound { session.comparison?.add(marks, from: part.marks) }
             guard try session.rounds?.begin(part, reader, in: session) != false else {
@@ -280,6 +295,7 @@ package final class Download: @unchecked Sendable {
         throws -> FileSelection
     {
         var omission = part.omission
+        if !plan.request.path.lies(in: "\(TreePath.held)") { omission.folders.append(.held) }
         if plan.home?.staysInside == false { omission.folders += [.taskHome, .outside] }
         if plan.home?.staysInside == true {
             omission.folders +=
@@ -330,7 +346,7 @@ package final class Download: @unchecked Sendable {
         var merge = partMerge(selection, of: part, place)
         let isInProject = place.beyondProject == nil
         (merge.marks, merge.hasEnded) = (marks, hasEnded(part))
-        merge.sent = part.isInputs ? nil : history.sent
+        merge.sent = history.sent(to: part)
         merge.hasChangedGit = isInProject && history.hasChangedGit(part, selection, marks)
         Output.notice(part.notice)
         if session.isRenaming, isInProject {
@@ -372,6 +388,7 @@ package final class Download: @unchecked Sendable {
     {
         var merge = PartMerge(
             session: session, task: task, part: part, selection: selection, place: place)
+        merge.isInSequence = isInSequence
         merge.isCanceled = { [reader, session] in
             reader.interruption.signal != nil || session.isHalted.load(ordering: .relaxed)
         }

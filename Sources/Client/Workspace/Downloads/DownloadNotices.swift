@@ -192,7 +192,9 @@ struct DownloadNotices {
             home.addCacheLink(Self.shown(path), to: target)
         case .dangling(let path, let target): dangling.add("\(Self.shown(path)) -> \(target)")
         case .respelled(let path): respelled.add(Self.shown(path))
-        case .unlinkable(let path, let target): unlinkable.add("\(Self.shown(path)) -> \(target)")
+        case .unlinkable(let path, let target):
+            unlinkable.add("\(Self.shown(path)) -> \(target)")
+            if !KnownTools.isTrackers(path) { withheldCount += 1 }
         case .unfollowed(let link, let path):
             linkAdvice = linkAdvice ?? (advice(on: Self.shown(link), canRepeat ? path : nil), false)
         case .outdated(let path, let folder):

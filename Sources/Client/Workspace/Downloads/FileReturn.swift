@@ -47,7 +47,8 @@ package struct FileReturn: Sendable {
     /// - Returns: `nil` on success; otherwise the exit code to use if the task succeeded.
     package func run(for task: TaskView) async -> Int32? {
         // With live sync, each stopped attempt's leftover files were already reported.
-        let notices = session?.rounds is LiveSyncFiles ? [] : await stoppedAttempts(of: task)
+        let (notices, isWrong) =
+            session?.rounds is LiveSyncFiles ? ([], false) : await stoppedAttempts(of: task)
         defer { for notice in notices { Output.error(notice) } }
         if task.ranks == nil, let error = task.outputs?.error {
             Output.notice(
@@ -57,7 +58,7 @@ package struct FileReturn: Sendable {
         }
         if task.ranks == nil { Output.notice(task.outputs?.kept?.mention(of: task.id)) }
         do {
-            return try await reporting(code: 125) { try await bring(task) } ? nil : 125
+            return try await reporting(code: 125) { try await bring(task) } && !isWrong ? nil : 125
         } catch {
             let failure = ClientFailure(error, code: 125)
             Output.notice(
@@ -107,8 +108,8 @@ package struct FileReturn: Sendable {
     }
 
     /// Notices about stopped attempts; refetches the task, since the log's `TaskView` omits them.
-    private func stoppedAttempts(of task: TaskView) async -> [String] {
-        guard task.checkpoint != nil, task.attempts.count > 1 else { return [] }
+    private func stoppedAttempts(of task: TaskView) async -> (lines: [String], isWrong: Bool) {
+        guard task.checkpoint != nil, task.attempts.count > 1 else { return ([], false) }
         let whole = try? await api.connection.task(task.id)
         return await StoppedAttempts(api: api, task: whole ?? task).notices()
     }

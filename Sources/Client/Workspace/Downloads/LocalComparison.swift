@@ -34,7 +34,7 @@ final class LocalComparison {
     private let origins: FileOrigins
     private let journal: ChangeJournal
     private var latestMarks: TreeView?
-    /// What the task has deleted in its home.
+    /// What the task has deleted outside the project.
     private var deletedInHome: Set<TreePath> = []
 
     /// The maximum number of paths listed in one notice.
@@ -48,6 +48,7 @@ final class LocalComparison {
         var lineage = own
         // The retry of an array resumes only some members.
         if task.array != nil || task.member != nil { lineage.resumed = nil }
+        lineage.group = task.member?.array
         (self.scope, self.task, self.lineage) = (scope, task, lineage)
         (self.origins, self.journal) = (origins, journal)
         comparison = FolderComparison(
@@ -72,7 +73,8 @@ final class LocalComparison {
         guard tree != latestMarks else { return }
         latestMarks = tree
         comparison.add(marks)
-        deletedInHome.formUnion(marks.deleted.filter(TreePath.taskHome.contains))
+        if marks.isOfSequence { deletedInHome = [] }
+        deletedInHome.formUnion(marks.deleted.filter(\.isBeyondProject))
     }
 
     /// Applies `--delete`, and returns the lines on the differences.
@@ -89,7 +91,7 @@ final class LocalComparison {
         return lines(about: findings) + lines(about: inHome)
     }
 
-    /// Applies what the task has deleted in a path of the home that it was sent.
+    /// Applies what the task has deleted in a path outside the project that it was sent.
     private func applyDeletions(
         in path: HomePath, of user: LocalUser, adding all: inout FolderComparison.Findings
     ) throws {
@@ -170,7 +172,8 @@ extension LocalComparison.Scope {
     ///
     /// That one keeps what the task has deleted.
     init?(copying task: TaskView, to folder: String) {
-        guard task.member == nil, let spec = task.spec, let sent = spec.localPaths,
+        guard let spec = task.spec, task.member == nil || spec.sequence == true,
+            let sent = spec.localPaths,
             let real = LocalPath(folder).resolved
         else { return nil }
         let isSent =

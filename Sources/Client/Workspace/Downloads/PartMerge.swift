@@ -17,6 +17,8 @@ struct PartMerge {
     /// What the part's task was sent.
     var sent: SentFiles?
     var hasChangedGit = false
+    /// Whether the part has all files of the members or runs before it.
+    var isInSequence = false
     /// Whether an earlier part or round has made the folder, so that no copy is nested in it.
     var joinsFolder = false
     /// What sets a rank or chunk apart from the others.
@@ -70,7 +72,9 @@ struct PartMerge {
     private var provenance: Provenance {
         var provenance = session.provenance(of: part)
         provenance.lineage = lineage(from: provenance.lineage)
-        (provenance.marks, provenance.sent, provenance.synced) = (marks, sent, synced)
+        (provenance.marks, provenance.sent, provenance.synced) = (
+            marks, isInSequence ? nil : sent, synced
+        )
         let patterns = plan.request.patterns.nonEmpty ?? task.spec?.files?.download?.nonEmpty
         provenance.downloads = patterns.flatMap { try? DownloadGlobs($0) }
         provenance.hasChangedGit = hasChangedGit
@@ -86,6 +90,11 @@ struct PartMerge {
         var lineage = share?.lineage ?? own
         lineage.author = rule?.author ?? lineage.author
         if rule?.joinsAttempts == true { lineage.attempt = 1 }
+        if isInSequence, let array = task.member?.array ?? task.array.map({ _ in task.id }) {
+            // All members are one author, so that each replaces what the one before has left.
+            (lineage.author, lineage.group, lineage.attempt) = ("\(array) in sequence", array, 1)
+            lineage.ancestors += task.array?.retryOf ?? []
+        }
         if isOntoFile { lineage.submittedNanoseconds = nil }
         return lineage
     }

@@ -80,6 +80,16 @@ final class PartReader: @unchecked Sendable {
         return latest.marks
     }
 
+    /// The parts without those members of a sequence whose files a later one has too (blocking).
+    func joiningSequence(in parts: [ResultPart]) throws -> [ResultPart] {
+        let members = try parts.indices.filter { try marks(of: parts[$0]).isOfSequence }
+        guard let last = members.last else { return parts }
+        var all = parts
+        let earlier = Set(members.dropLast())
+        all[last].continued = members.dropLast().map { parts[$0] }
+        return all.indices.filter { !earlier.contains($0) }.map { all[$0] }
+    }
+
     /// The paths in a failed chunk's results that a retry has rewritten; blocks the calling thread.
     func replacedFiles(of part: ResultPart, _ manifest: TreeManifest) throws -> Set<TreePath> {
         try manifest.files(replacedBy: part.replacedBy) { BlobDownloader(api, tree: $0) }

@@ -161,12 +161,12 @@ package struct TaskCopy {
             complete.attempt = number
             return try await complete.copy(task, in: following, resumes: resumes)
         }
-        var notices: [String] = []
+        var (notices, isWrong) = ([String](), false)
         if from == nil, attempt == nil, destination != "-", !isInputs,
             try task.checkpoint(holding: path) == nil
         {
             let start = DownloadGlobs.literalStart(of: try TreePath(path))
-            notices = await StoppedAttempts(api: api, task: task, path: start).notices()
+            (notices, isWrong) = await StoppedAttempts(api: api, task: task, path: start).notices()
         }
         if isInputs, path.isEmpty, let spec = task.spec {
             DataPaths.omissions(fromInputsOf: spec).forEach(Output.notice)
@@ -190,7 +190,9 @@ package struct TaskCopy {
                     following
                     ?? DownloadSession(
                         plan(for: shown, hasEnded: shown.isTerminal), of: shown, resumes: resumes)
-                return try await copy(results, of: shown, in: session)
+                var outcome = try await copy(results, of: shown, in: session)
+                outcome.isWrong = outcome.isWrong || isWrong
+                return outcome
             }
             try await FilePrinter(
                 path: path, tops: task.spec?.localPaths ?? [], reader: PartReader(api)

@@ -6,17 +6,9 @@ import Model
 /// Finds what a task's tree alone does not say: what the task was sent, and whether it has changed Git's state.
 final class TaskHistory {
     /// The task's inputs; `nil` if its files also began as those of a parent.
-    private(set) lazy var sent =
-        task.spec?.files?.inputs == nil
-            || task.spec?.dependencies?.contains { $0.upload != nil } == true
-        ? nil
-        : SentFiles { [reader, id = task.id] in
-            let inputs = try reader.wait { [api = reader.api] in
-                try await api.connection.inputs(of: id)
-            }
-            let (manifest, source) = try reader.open(inputs)
-            return (try FileListing(manifest.tree.digest, from: source), source)
-        }
+    private lazy var sent = sentFiles(of: task.id)
+    /// The inputs of the first array, if the task is a retry.
+    private lazy var firstSent = task.array?.retryOf?.first.flatMap(sentFiles)
 
     private let task: TaskView
     private let reader: PartReader
@@ -33,6 +25,24 @@ final class TaskHistory {
     init(of task: TaskView, path: String, _ reader: PartReader) {
         (self.task, self.reader) = (task, reader)
         isWhole = path.isEmpty && task.spec?.files?.download?.isEmpty != false
+    }
+
+    /// What the writer of a part was sent.
+    func sent(to part: ResultPart) -> SentFiles? {
+        part.isInputs ? nil : part.isInherited ? firstSent : sent
+    }
+
+    private func sentFiles(of id: String) -> SentFiles? {
+        guard task.spec?.files?.inputs != nil,
+            task.spec?.dependencies?.contains(where: { $0.upload != nil }) != true
+        else { return nil }
+        return SentFiles { [reader] in
+            let inputs = try reader.wait { [api = reader.api] in
+                try await api.connection.inputs(of: id)
+            }
+            let (manifest, source) = try reader.open(inputs)
+            return (try FileListing(manifest.tree.digest, from: source), source)
+        }
     }
 
     /// Asks the cluster for what merging these parts needs; an error only costs a warning.

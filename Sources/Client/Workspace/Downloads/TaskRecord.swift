@@ -33,8 +33,9 @@ struct TaskRecord {
 
     /// The path of a part, which need not exist.
     func path(of part: Part) -> String {
-        Self.migrate(part, in: state)
-        return "\(state)/tasks/\(id).\(part.rawValue)"
+        // A part that 0.8.0 has written stays in place, where a client that still runs may update it.
+        let released = "\(state)/\(part.rawValue)/\(id)"
+        return Files.exists(released) ? released : "\(state)/tasks/\(id).\(part.rawValue)"
     }
 
     /// The path for a new part, once there is room for it.
@@ -50,19 +51,12 @@ struct TaskRecord {
     /// The tasks that have this part, oldest first.
     static func all(_ part: Part) -> [(id: String, path: String)] {
         guard let state = LocalUser.current.statePath else { return [] }
-        migrate(part, in: state)
-        let ending = ".\(part.rawValue)"
-        return Files.names(in: "\(state)/tasks").filter { $0.hasSuffix(ending) }.sorted().map {
+        let (ending, released) = (".\(part.rawValue)", "\(state)/\(part.rawValue)")
+        let own = Files.names(in: "\(state)/tasks").filter { $0.hasSuffix(ending) }.map {
             (String($0.dropLast(ending.count)), "\(state)/tasks/\($0)")
         }
-    }
-
-    private static func migrate(_ part: Part, in state: String) {
-        let old = "\(state)/\(part.rawValue)"
-        guard Files.exists(old), (try? Files.makeDirectory("\(state)/tasks")) != nil else { return }
-        for name in Files.names(in: old) {
-            rename("\(old)/\(name)", "\(state)/tasks/\(name).\(part.rawValue)")
+        return (Files.names(in: released).map { ($0, "\(released)/\($0)") } + own).sorted {
+            $0 < $1
         }
-        rmdir(old)
     }
 }

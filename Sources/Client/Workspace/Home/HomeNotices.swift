@@ -48,7 +48,10 @@ struct HomeNotices {
 
     /// Notes a link into `~/.cache`, unless it is an experiment tracker's link to its own log.
     mutating func addCacheLink(_ path: String, to target: String) {
-        if !KnownTools.isTrackers(target) || !target.hasSuffix(".log") { cacheLinks[target] = path }
+        if !KnownTools.isTrackers(target) || !target.hasSuffix(".log") {
+            cacheLinks[target] = path
+            isWrong = true
+        }
     }
 
     /// The lines for all that was noted since the last call.

@@ -103,8 +103,9 @@ struct HomePaths: Sendable {
         all.append(HomePath(name: name, real: LocalPath("\(home.real)/\(name)").destination))
     }
 
-    /// The upload sources for the paths that exist, including the journal files of databases.
-    var sources: [PackSource] {
+    /// The upload sources for the paths that exist and for `others`, including the journal files of databases.
+    func sources(beside others: [HomePath]) -> [PackSource] {
+        let sent = sent + others
         let places = Set(sent.compactMap(\.place))
         return sent.flatMap { path -> [PackSource] in
             guard let place = path.place else { return [] }

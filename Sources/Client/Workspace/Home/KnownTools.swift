@@ -1,5 +1,6 @@
 import Console
 import ControlAPI
+import FileTrees
 import Glibc
 import OperatingSystem
 
@@ -110,11 +111,7 @@ enum KnownTools {
 
     /// The folders of experiment trackers, each with the ignore rules that keep its earlier runs at home.
     static let trackers: [(folder: String, rules: [String])] =
-        [
-            ("wandb", ["wandb/", "!/conf*/wandb/"]),
-            ("swanlog", ["swanlog/"]),
-        ]
-        + [".neptune", ".cometml-runs"].map { ($0, ["\($0)/"]) }
+        TreePath.trackerFolders.map { ($0, ["\($0)/"] + ($0 == "wandb" ? ["!/conf*/wandb/"] : [])) }
 
     /// What `wandb offline` writes; it goes although its folder stays.
     static let trackerSettings = "wandb/settings"

@@ -1,5 +1,6 @@
 import Console
 import ControlAPI
+import FileTrees
 import Glibc
 import Model
 
@@ -8,6 +9,8 @@ struct OutsidePaths: Sendable {
     private(set) var all: [HomePath] = []
     /// The paths for the spec: those that end with a slash exist in the task from the start.
     private(set) var names: [String] = []
+    /// The paths that were empty when a run first named them, and so hold results; they are sent.
+    private(set) var sent: [HomePath] = []
 
     /// The folders that hold no results.
     private static let temporaryFolders = ["/tmp", "/var/tmp", "/run"]
@@ -35,8 +38,10 @@ struct OutsidePaths: Sendable {
                 !visible.project.top.lies(in: real), !visible.project.top.hasPrefix(name + " "),
                 [nil, S_IFREG, S_IFDIR].contains(LocalPath(real).type)
             else { continue }
-            all.append(HomePath(name: name, real: real))
-            // A folder with content is not sent, and an empty one in its place would look like no data.
+            let path = HomePath(name: name, real: real)
+            all.append(path)
+            if Self.holdsResults(real) { sent.append(path) }
+            // Other content is not sent, and an empty folder in its place would look like no data.
             let isFilledIn = whole.names.dropFirst(literal.count).first?.contains(
                 where: "{$".contains)
             let isMade =
@@ -44,6 +49,16 @@ struct OutsidePaths: Sendable {
                 && (isFilledIn == true || LocalPath(real).entries.isEmpty)
             names.append(name + (isMade ? "/" : ""))
         }
+    }
+
+    /// Whether a path has content, and had none when a run named it before; notes one that has none now.
+    private static func holdsResults(_ real: String) -> Bool {
+        let (local, origins) = (LocalPath(real), UploadCacheFolder()?.origins(for: ""))
+        guard local.type == S_IFREG || !local.entries.isEmpty else {
+            origins?.claim("results at \(real)")
+            return false
+        }
+        return origins?.knows("results at \(real)") == true
     }
 
     /// Whether what a task writes at this real path comes back.

@@ -151,6 +151,7 @@ struct ArgumentPaths: Sendable {
                 "\(Shell.quoted(path)) lies in the node's cache, so what the task writes there stays on the node"
             return real == cache ? nil : (text, nil, nil)
         }
+        guard !outside.sent.contains(where: { real.lies(in: $0.real) }) else { return nil }
         let comesBack = outside.contains(real)
         guard LocalPath(real).type != nil && !isEmpty || isPattern else {
             guard !comesBack else { return nil }

@@ -24,8 +24,7 @@ package struct Steps {
 
     /// The maximum number of ancestor tasks to look up, besides the direct parents.
     private static let ancestorsMax = 64
-    /// The maximum number of parents to look up; the task waits for any others, but gets no files
-    /// from them.
+    /// The maximum number of parents to look up; any others must have files.
     private static let parentsMax = 1_024
     /// The maximum number of paths that a task inherits one by one from an ancestor task; above it,
     /// the task inherits all of the ancestor's files.
@@ -100,7 +99,7 @@ package struct Steps {
         let fetched = implied.filter { step in oldest.map { step.task < $0 } ?? true }
         let unfetched = implied.dropFirst(fetched.count)
         implied = []
-        for step in unfetched where await hasFiles(step) { implied.append(step) }
+        for step in unfetched where try await hasFiles(step) { implied.append(step) }
         let missed = await missedParts(of: fetched, before: implied + explicit)
         var uploads = explicit
         for step in missed + implied {
@@ -135,13 +134,14 @@ package struct Steps {
     /// `--upload-from` dependencies on the `named` tasks and their ancestors, oldest first.
     private mutating func ancestry(of named: [DependencyView]) async throws -> [DependencyView] {
         var wanted: Set<DependencyView> = []
-        var (due, skipped) = (Self.uploads(for: named)[...], Set<String>())
+        var due = Self.uploads(for: named)[...]
         let parents = Set(named.map(\.task))
         let countMax = min(parents.count, Self.parentsMax) + Self.ancestorsMax
         while let next = due.popFirst() {
             if known[next.task] == nil {
                 guard known.count < countMax else {
-                    if !isMerged(next.task) { skipped.insert(next.task) }
+                    // A step lists all steps whose files it took, so the oldest need no request.
+                    if !isMerged(next.task) { wanted.insert(next) }
                     continue
                 }
                 let task = try await api.connection.task(ifKept: next.task)
@@ -155,8 +155,7 @@ package struct Steps {
             }
             let task = known[next.task] ?? nil
             if isStep(task) {
-                // An array that has stopped may never have the results of all its chunks.
-                if task?.array == nil || next.condition == nil { wanted.insert(next) }
+                wanted.insert(next)
             } else if task?.spec?.files != nil, named.contains(DependencyView(task: next.task)),
                 !named.contains(where: { $0.task == next.task && $0.upload != nil })
             {
@@ -164,11 +163,6 @@ package struct Steps {
                     "\(name(of: next.task)) is from another user or folder, so the task only waits for it; "
                         + "to take its files, use --upload-from")
             }
-        }
-        if !skipped.isEmpty {
-            notices.append(
-                "the task lacks the files of \(skipped.sorted().abridged), since only the nearest \(countMax) "
-                    + "steps are taken; fetch those with 'client cp', and submit it again")
         }
         let whole = Set(wanted.filter { $0.upload == "" }.map(\.task))
         return wanted.filter { $0.upload == "" || !whole.contains($0.task) }
@@ -204,10 +198,10 @@ package struct Steps {
         origins.knows(Self.mergeFact(of: id, in: project.top))
     }
 
-    /// Whether an ancestor task has or may yet produce files; adds a notice if they are lost.
-    private mutating func hasFiles(_ step: DependencyView) async -> Bool {
+    /// Whether an ancestor task has or may yet produce files; throws if they are lost.
+    private mutating func hasFiles(_ step: DependencyView) async throws -> Bool {
         let id = step.task
-        guard let task = known[id] ?? nil else { return false }
+        guard let task = known[id] ?? nil else { return known[id] == nil }
         guard task.allOutputs.contains(where: { $0.lost == true }) else {
             guard task.state == .complete, task.array == nil,
                 task.allOutputs.allSatisfy({ $0.files == nil && $0.error == nil })
@@ -215,8 +209,11 @@ package struct Steps {
             return task.spec?.delete == true
                 ? await files(of: step)?.deleted.isEmpty != true : false
         }
-        if !isMerged(id) {
-            notices.append("the task lacks the files of \(name(of: id)): \(task.lossText)")
+        guard isMerged(id) else {
+            throw ClientFailure(
+                run:
+                    "the task would lack the files of \(name(of: id)): \(task.lossText); run that step again"
+            )
         }
         return false
     }

@@ -50,6 +50,10 @@ extension TaskView {
     /// The task's remarks, one per cause; "no results" is omitted if any rank has results.
     package var remarks: [RemarkView] {
         nodesRemarks.map {
+            if OutputRemark.Cause(rawValue: $0.cause)?.holdsFiles == true {
+                let cure = "for what it wrote, run: client cp \(id):\(TaskFiles.heldFolder) FOLDER"
+                return RemarkView(cause: $0.cause, message: "\($0.message); \(cure)")
+            }
             guard $0.cause == OutputMarks.unnamedCause else { return $0 }
             let cure = "to get them, run: \(HomeNotices.command(for: id))"
             return RemarkView(cause: $0.cause, message: "\($0.message); \(cure)")

@@ -25,6 +25,8 @@ package struct ResultPart: Sendable {
     var unstored: OutputsView?
     /// The trees of retries, whose files replace this part's.
     var replacedBy: [BlobDigest] = []
+    /// The earlier members of a sequence, whose files this part has too.
+    var continued: [ResultPart] = []
     /// Whether a retry has taken this chunk over from an earlier array.
     var isInherited = false
     /// Whether this is only a subset of the result, which must then not count as fetched.

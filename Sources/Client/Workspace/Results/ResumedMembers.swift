@@ -25,6 +25,7 @@ package struct ResumedMembers {
             guard let member = try? await api.connection.task(id) else { continue }
             mayHaveCheckpoints = member.spec?.checkpoint != nil
             let notices = await StoppedAttempts(api: api, task: member).notices(on: chunk.members)
+                .lines
             if !notices.isEmpty { count += 1 }
             if count <= Self.shownMax { lines += notices }
         }

@@ -15,6 +15,8 @@ package struct StoppedAttempts: Sendable {
         package var text: String
         /// The attempt from which `client cp` can get the files; `nil` if they are gone.
         package var attempt: Int?
+        /// Whether results of ranks are missing, which a shared disk would have; logs do not count.
+        var isWrong = false
 
         /// Creates a report of files that are missing from a task's outputs.
         package init(text: String, attempt: Int? = nil) {
@@ -49,9 +51,10 @@ package struct StoppedAttempts: Sendable {
         ["--attempt", "\(attempt)", "\(task):", "attempt-\(attempt)/"]
     }
 
-    /// The findings as lines for standard error.
-    func notices(on member: String? = nil) async -> [String] {
-        await findings().map { $0.line(of: task.id, on: member) }
+    /// The findings as lines for standard error, and whether any of them fails the run.
+    func notices(on member: String? = nil) async -> (lines: [String], isWrong: Bool) {
+        let all = await findings()
+        return (all.map { $0.line(of: task.id, on: member) }, all.contains(where: \.isWrong))
     }
 
     /// Lists what the outputs lack, oldest first; empty if nothing is missing.
@@ -67,14 +70,18 @@ package struct StoppedAttempts: Sendable {
             guard !trees.isEmpty else { continue }
             let subject = "what attempt \(attempt.attempt) wrote outside the checkpoint"
             do {
-                let names = try await onThread { [checkpoint] in
+                let (names, hasResults) = try await onThread { [checkpoint] in
                     try missingFiles(of: trees, in: current, checkpoint, until: deadline)
                 }
                 guard !names.isEmpty else { continue }
                 let verb = task.isTerminal ? "lack" : "will lack"
-                findings.append(
-                    Finding(
-                        text: "the outputs \(verb) \(subject): \(names)", attempt: attempt.attempt))
+                var finding = Finding(
+                    text: "the outputs \(verb) \(subject): \(names)", attempt: attempt.attempt)
+                finding.isWrong = hasResults && task.ranks != nil && task.state == .complete
+                if finding.isWrong {
+                    finding.text += "; ranks resume only with the folders of --checkpoint"
+                }
+                findings.append(finding)
             } catch {
                 let cause =
                     error is CancellationError ? "that took too long" : ClientFailure(error).message
@@ -147,7 +154,7 @@ package struct StoppedAttempts: Sendable {
     private func missingFiles(
         of trees: [TreeView], in outputs: [TreeView], _ checkpoint: CheckpointView,
         until deadline: ContinuousClock.Instant
-    ) throws -> String {
+    ) throws -> (names: String, hasResults: Bool) {
         func source(of tree: BlobDigest) -> any BlobSource {
             BlobDownloader(api, tree: tree) { ContinuousClock.now > deadline }
         }
@@ -164,8 +171,11 @@ package struct StoppedAttempts: Sendable {
         func text(_ paths: Set<TreePath>) -> String? {
             paths.sorted().reduce(into: PathTally()) { $0.add($1) }.text
         }
-        return [text(absent), text(different).map { "its version of \($0)" }].compactMap { $0 }
-            .joined(separator: ", and ")
+        let names = [text(absent), text(different).map { "its version of \($0)" }].compactMap { $0 }
+        let hasResults = absent.union(different).contains {
+            !$0.isToolRecord && !FileOrigins.isLog($0)
+        }
+        return (names.joined(separator: ", and "), hasResults)
     }
 }
 

@@ -162,7 +162,7 @@ package struct RunPlan {
             if let home {
                 notices += home.paths.notices(in: home.home)
                 visible.add(home.paths, in: home.home)
-                notices += try uploads.add(home.paths, for: spec)
+                notices += try uploads.add(home.paths, home.outside, for: spec)
                 uploads.landings = HomeRecord(
                     paths: home.paths.all + home.outside.all, home: home.home.real)
                 leftBehind.homeOption = { [visible] in

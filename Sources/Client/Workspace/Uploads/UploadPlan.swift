@@ -113,12 +113,14 @@ package struct UploadPlan: Sendable {
         }
     }
 
-    /// Adds paths in the user's home, which are sent with the task and copied back; returns
+    /// Adds paths outside the project, which are sent with the task and copied back; returns
     /// the notices about checkpoint folders among them.
-    mutating func add(_ paths: HomePaths, for spec: SpecView) throws -> [String] {
-        homePaths = paths.all
+    mutating func add(_ paths: HomePaths, _ outside: OutsidePaths, for spec: SpecView) throws
+        -> [String]
+    {
+        homePaths = paths.all + outside.sent
         // Send a Git checkout's .git without credentials, as is done for the project.
-        var (own, repositories) = (paths.sources, [PackSource]())
+        var (own, repositories) = (paths.sources(beside: outside.sent), [PackSource]())
         for (index, source) in own.enumerated() where source.linkTarget == nil {
             own[index].omittedPaths = DataPaths.all(of: spec).map { LocalPath($0).destination }
                 .filter { $0.lies(in: source.path) }

@@ -16,7 +16,7 @@ struct UploadReport {
     init(of plan: UploadPlan) throws {
         var options = PackOptions()
         (options.auditsLinks, options.rootPaths) = (true, [plan.project?.top].compactMap { $0 })
-        let sources = plan.sources.filter { !TreePath.taskHome.contains($0.destination) }
+        let sources = plan.sources.filter { !$0.destination.isBeyondProject }
         (self.plan, sizes) = (plan, try UploadSizes(of: sources, options: options))
     }
 

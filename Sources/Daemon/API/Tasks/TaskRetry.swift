@@ -25,7 +25,10 @@ struct TaskRetry: Sendable {
         (spec.isHeld, spec.parallelCeiling) = (false, nil)
         if spec.notify == .attached { spec.notify = nil }
         if let schedule = task.spec.owningSchedule {
-            notices.append("the retry is an ordinary task, and no run of schedule \(schedule)")
+            notices.append(
+                "the retry is an ordinary task, and no run of schedule \(schedule)"
+                    + (spec.isSequence ? "; it shares no files with the runs" : ""))
+            spec.isSequence = false
         }
         if let member {
             guard incomplete.position(of: member) != nil else {
