@@ -34,7 +34,7 @@ import Testing
             ([Dependency(on: FileCluster.task(3))], "itself"),
             ([Dependency(on: PartNames(array: array).id(ofChunk: 0))], "depend on the array"),
             ([Dependency(on: parent, upload: "")], "leaves no files"),
-            ([Dependency(on: array, .any, upload: "")], "unless it succeeds"),
+            ([Dependency(on: array, .member, upload: "")], "member by member"),
             ([Dependency(on: array, .start, upload: "")], "before it has ended"),
             ([Dependency(on: array, .member)], "both tasks must be arrays"),
             (Array(repeating: Dependency(on: parent), count: 4_097), "more than 4096"),

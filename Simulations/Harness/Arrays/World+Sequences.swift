@@ -64,6 +64,16 @@ extension World {
         }
     }
 
+    /// Whether a run has failed for missing inputs, and no machine that is present has one of them.
+    func hasLostInputs(_ run: TaskSpec, of schedule: ScheduleLedger, _ outcome: TaskOutcome) -> Bool
+    {
+        guard case .inputsMissing = outcome.reason.cause else { return false }
+        let present = machines.filter { !absentees.contains($0.index) }
+        return (run.dataTrees + CarriedFiles(schedule.lastOutputs).trees).contains { tree in
+            !present.contains { $0.blobs.has(tree.digest) }
+        }
+    }
+
     /// Whether a member of a sequence could not store the files that the next one needs.
     func hasMemberWithoutOutputs(_ job: Job) -> Bool {
         job.spec.isSequence && memberOutputs(of: job.id).contains { $0.failure != nil }

@@ -244,7 +244,7 @@ package struct Checker: Sendable {
         case .complete where status.exit?.code != 0 || exitCodes[status.id]?.contains(0) != true:
             "no attempt exited with 0"
         case .failed where !hasFailed(status):
-            "no attempt failed with \(status.exit.map { "\($0.code)" } ?? "no exit code")"
+            "no attempt failed with \(status.exit.map { "\($0.code)" } ?? "no exit code"): \(status.reason)"
         case .lost where status.spec.restart != .never && status.spec.attemptsMax == nil:
             "its restart policy allows another attempt"
         case .canceled where !wasCancelRequested:

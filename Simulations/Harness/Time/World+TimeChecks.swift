@@ -156,7 +156,10 @@ extension World {
             id: close.task, state: outcome.kind.shownState, spec: spec, exit: outcome.exit,
             attempt: 0, isCancelRequested: false, isUnconfirmed: false, submitted: trueTime,
             reason: outcome.reason.message)
-        checker.saw(status, wasCancelRequested: false, by: "the lock", at: now)
+        checker.saw(
+            status, wasCancelRequested: false,
+            lackedInputs: hasLostInputs(spec, of: timed.schedules[number], outcome), by: "the lock",
+            at: now)
     }
 
     private func checkSkip(_ skip: RunSkip, from time: DueTime, of number: Int) {

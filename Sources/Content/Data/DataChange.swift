@@ -123,6 +123,11 @@ extension DataCatalog {
         return spec
     }
 
+    /// Whether this node has heard of every data set that a task names, even as removed.
+    package func knowsSets(of spec: TaskSpec) -> Bool {
+        spec.data.allSatisfy { $0.version != nil || !self[$0.name].isEmpty }
+    }
+
     /// Gives a schedule's run the current version of each data set that was named without one.
     ///
     /// A data set that was removed gets no tree, which fails the run.

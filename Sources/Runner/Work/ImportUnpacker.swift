@@ -48,7 +48,7 @@ struct ImportUnpacker {
     /// Unpacks parents' outputs; on a name clash, the earlier parent's file gets a suffix.
     ///
     /// - Parameters:
-    ///   - imports: The outputs.
+    ///   - given: The outputs.
     ///   - inputs: The task's own upload, which outranks the parents' unchanged ones.
     ///   - admit: May refuse a part by its size.
     /// - Returns: Whether `inputs` can be a lower layer as it is; if not, use `add(inputs:)`.

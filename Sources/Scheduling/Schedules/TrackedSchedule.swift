@@ -126,6 +126,9 @@ struct TrackedSchedule: Sendable {
         }
         guard isTurn(for: id, context, &step) else { return }
         var spec = rules.schedule.spec
+        guard rules.isRemoved || context.data.knowsSets(of: spec) else {
+            return step.deadline.bringForward(to: context.now + Self.backupDelay)
+        }
         if !context.mutation.isOn(.keepsFirstDataVersion) { context.data.renewVersions(in: &spec) }
         let submission = run.calendar.submission(
             run.sequence, due: run.minute, spec: spec, time: submitted)
