@@ -65,6 +65,24 @@ import Testing
         #expect(cluster[1].trees.isSuperset(of: imported.trees))
     }
 
+    @Test func `a member of a sequence starts only with the result of the one before it`() throws {
+        let cluster = try FileCluster(1)
+        var spec = FileCluster.array(2, on: 0)
+        spec.isSequence = true
+        spec.array?.parallelMax = 1
+        cluster.submit(1, spec)
+        let table = try cluster.node(0) { $0.table }
+        let second = try #require(table.record(parent)?.queuedChunk(1)?.spec)
+        #expect(throws: ParentOutputs.Failure.self) {
+            try Predecessor(table: table, mutation: nil).files(for: second)
+        }
+        let broken = Predecessor(table: table, mutation: .skipsUnknownPredecessor)
+        #expect(try broken.files(for: second)?.trees == [])
+        try cluster.finish(chunk(0), code: 1, AttemptOutputs(files: files))
+        cluster.run(for: .seconds(10))
+        #expect(cluster.createdSpec(of: chunk(1))?.files?.carried?.trees == [files])
+    }
+
     @Test func `inputs and array entries are both copied before the reply, and fetched`() throws {
         let cluster = try FileCluster(3)
         let entries = FileCluster.tree(2)

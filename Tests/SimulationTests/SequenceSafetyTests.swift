@@ -27,8 +27,7 @@ import Testing
     }
 
     @Test(arguments: [
-        (Mutation.node(.skipsUnknownPredecessor), "without the files of its predecessor"),
-        (.table(.collectsContinuedRun), "without the files of its predecessor"),
+        (Mutation.table(.collectsContinuedRun), "without the files of its predecessor"),
         (.node(.keepsFirstDataVersion), "an outdated data set"),
     ])
     func `a broken rule is noticed within forty seeds`(mutation: Mutation, message: String) {
