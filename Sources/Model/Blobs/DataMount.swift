@@ -6,7 +6,7 @@ package struct DataMount: Hashable, Sendable {
     package var version: String?
     /// The absolute path in the container.
     package var path: String
-    /// The data set's files, fixed at submission so that all attempts and retries see one version.
+    /// The data set's files, fixed for each task or run so that its attempts and retries see one version.
     package var tree: FileTree?
 
     /// The most data sets of one task.

@@ -259,7 +259,7 @@ package struct TaskSpec: Hashable, Sendable {
 
     private static let text = FieldFormat.text(max: textSizeBytesMax)
 
-    /// Whether a task without `/work` starts in `/`, so that its new files there are its outputs.
+    /// Whether a task that was sent no files has the new ones in its working folder as outputs.
     package var returnsNewFiles: Bool {
         isStrict && files == nil && rootfs == .host && workingDirectory == nil
     }

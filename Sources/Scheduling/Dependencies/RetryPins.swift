@@ -4,9 +4,9 @@ import Table
 /// Protects an array's outputs from removal while a retry of the array is unfinished, or another
 /// task needs that retry's files; and the outputs that a sequence goes on from.
 struct RetryPins: Sendable {
-    /// For each retry of an array, the earlier arrays that it keeps from being collected.
+    /// For each retry or sequence, the tasks whose outputs it pins.
     private var retried: [TaskID: [TaskID]] = [:]
-    /// For each array, how many of its retries keep it from being collected.
+    /// For each task, how many retries or sequences pin its outputs.
     private var counts: [TaskID: Int] = [:]
 
     /// Updates which earlier arrays a retry keeps from collection, after its state has changed.

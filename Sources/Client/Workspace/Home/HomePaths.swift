@@ -4,7 +4,7 @@ import FileTrees
 import Glibc
 import Model
 
-/// A path outside the project whose results come back; one in the home is sent too (decision 117).
+/// A path outside the project whose results come back; it may be sent too (decisions 117 and 146).
 struct HomePath: Hashable, Sendable {
     /// The path below the home, as the task sees it; empty for the home itself, and absolute outside it.
     let name: String

@@ -24,7 +24,7 @@ package struct Steps {
 
     /// The maximum number of ancestor tasks to look up, besides the direct parents.
     private static let ancestorsMax = 64
-    /// The maximum number of parents to look up; any others must have files.
+    /// The maximum number of parents to look up; any others are taken for steps without a request.
     private static let parentsMax = 1_024
     /// The maximum number of paths that a task inherits one by one from an ancestor task; above it,
     /// the task inherits all of the ancestor's files.
