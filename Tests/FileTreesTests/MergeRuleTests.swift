@@ -9,7 +9,7 @@ import Testing
         case followsDatabase, otherKind, knownKind, emptyPartial, bringsRows, git
         case equal, setInUse, unsentJournal, staleCompanions, displacesJournals, open, diverged,
             echo
-        case othersResult, addsUp, excluded, spared
+        case asSent, othersResult, addsUp, excluded, spared
     }
 
     /// Notes which costly facts the rule asks for.
@@ -44,6 +44,7 @@ import Testing
         var isEcho: Bool { flags.contains(.echo) }
         var hasDiverged: Bool { ask(.diverged) }
         var isOthersResult: Bool { flags.contains(.othersResult) }
+        var isAsSent: Bool { ask(.asSent) }
         var addsUp: Bool { ask(.addsUp) }
         var sparing: Sparing? {
             flags.contains(.spared) ? .all : flags.contains(.excluded) ? .unsent : nil
@@ -80,6 +81,9 @@ import Testing
         Row(.otherAttempt, [.changed], .backUpAndWrite(.history)),
         Row(.sibling, [.changed, .forced], .saveBeside(.changedLocally)),
         Row(.laterStep, [.changed], .backUpResult),
+        Row(.user, [.changed, .asSent], .write),
+        Row(.user, [.changed, .asSent, .protected], .backUpAndWrite(.history)),
+        Row(.sibling, [.changed, .asSent], .saveBeside(.changedLocally)),
         Row(.upload, [.equal], .adopt), Row(.upload, [.equal, .input], .confirm),
         Row(.user, [.changed, .equal], .confirm), Row(.laterStep, [.changed, .equal], .confirm),
         Row(.upload, [.otherKind, .knownKind], .write),
@@ -127,7 +131,7 @@ import Testing
             return facts.asked
         }
         #expect(try asked(.user, [.changed, .input]).isEmpty)
-        #expect(try asked(.user, [.changed]) == [.equal])
+        #expect(try asked(.user, [.changed]) == [.equal, .asSent])
         #expect(try asked(.absent, []) == [.setInUse])
         #expect(try asked(.upload, [.equal]) == [.equal, .displacesJournals])
     }

@@ -19,6 +19,11 @@ package struct Memo: Sendable {
     /// The paths outside their projects that the user has agreed to upload.
     package static let confirmations = Memo("confirmed", in: "XDG_CONFIG_HOME", or: ".config")
 
+    /// What the tasks of projects have left in the home of the user with these variables.
+    package static func results(_ variables: [String: String]) -> Memo {
+        Memo("results", variables: variables)
+    }
+
     /// The maximum number of saved lines; the oldest are dropped first.
     private static let lineCountMax = 4_096
 
@@ -28,9 +33,10 @@ package struct Memo: Sendable {
     package static func makeReadOnly() { isReadOnly.store(true, ordering: .relaxed) }
 
     private init(
-        _ name: String, in variable: String = "XDG_CACHE_HOME", or usual: String = ".cache"
+        _ name: String, in variable: String = "XDG_CACHE_HOME", or usual: String = ".cache",
+        variables: [String: String] = ProcessInfo.processInfo.environment
     ) {
-        path = LocalPath.base(variable, or: usual, ProcessInfo.processInfo.environment).map {
+        path = LocalPath.base(variable, or: usual, variables).map {
             "\($0)/magpie/\(name)"
         }
     }

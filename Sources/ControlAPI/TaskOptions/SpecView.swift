@@ -254,7 +254,7 @@ package struct SpecView: Hashable, Sendable {
             type: .duration(in: 0...Quantities.retainSecondsMax, "0 to 10 years")
                 .documenting("minimum", 0),
             help: "Keep the task, its log and its files for this long after it ends (default: "
-                + "7 days, or the value of 'daemon start --retain')."
+                + "7 days, or the value of 'daemon start --retain'; 90 days for results that were not fetched)."
         ).only(.commands),
         TaskOption(
             "timeout_seconds", .init("timeout", value: "duration"),

@@ -100,10 +100,14 @@ final class EntryPlacer {
         let isClash =
             entry.kind == .file && reason == .changedLocally
             && file.status.map { records.origins.wasDownloaded($0) } == true
-        observer.conflict(
-            MergeConflict(
-                path: file.path, savedAs: file.folder.localPath(of: other), reason: reason,
-                clash: isClash ? entry.path : nil))
+        var conflict = MergeConflict(
+            path: file.path, savedAs: file.folder.localPath(of: other), reason: reason)
+        if isClash, let opened = file.folder.file.openFile(FileName(file.name)) {
+            let end = Int(opened.status?.sizeBytes ?? 0)
+            conflict.hasLines = end > 0 && opened.read(count: 1, at: end - 1) == [.newline]
+        }
+        conflict.clash = isClash ? entry.path : nil
+        observer.conflict(conflict)
     }
 
     // MARK: Actions

@@ -140,11 +140,21 @@ package final class FileOrigins {
 
     /// Whether a local file was downloaded from an earlier run of the same schedule.
     func isFromEarlierRun(than lineage: Lineage, _ status: FileStatus) -> Bool {
+        runTimes(of: status, and: lineage).map { $0.local < $0.own } ?? false
+    }
+
+    /// Whether a local file was downloaded from a later run of the same schedule.
+    func isFromLaterRun(than lineage: Lineage, _ status: FileStatus) -> Bool {
+        runTimes(of: status, and: lineage).map { $0.local > $0.own } ?? false
+    }
+
+    private func runTimes(of status: FileStatus, and lineage: Lineage) -> (
+        local: UInt64, own: Int64
+    )? {
         guard let (id, nanoseconds) = lineage.schedule, let task = task(of: status) else {
-            return false
+            return nil
         }
-        return ledger.value(ofFact: Self.hash("\(task) ran for \(id)")).map { $0 < nanoseconds }
-            ?? false
+        return ledger.value(ofFact: Self.hash("\(task) ran for \(id)")).map { ($0, nanoseconds) }
     }
 
     /// The root, and the folders from which files were sent.

@@ -10,7 +10,7 @@ package struct OutputRemark: Hashable, Sendable {
         case outsideFiles = "outside_files"
         /// A pattern of `--download` matches nothing, so all changed files are among the outputs.
         case unmatched
-        /// The task made a Git commit, and its `.git` does not come back.
+        /// The task made a Git commit, tag or stash, or changed its branch, and its `.git` does not come back.
         case commit
         /// There are new files in a folder of `--with`; they are among the held files.
         case strayFiles = "stray_files"
@@ -103,7 +103,7 @@ package struct OutputRemark: Hashable, Sendable {
         case .unmatched:
             "--download matches no file\(paths); all new and changed files are kept for 'client cp'"
         case .commit:
-            "it made a Git commit, and only its files come back; commit them on your machine"
+            "it made a Git commit, tag, stash or checkout, and only its files come back; do that on your machine"
         case .strayFiles:
             "it wrote into a folder of --with, from which nothing comes back\(paths); write results in the project"
         case .homeFiles, .homeSettings:

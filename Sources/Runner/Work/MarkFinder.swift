@@ -27,6 +27,7 @@ struct MarkFinder {
             }
         }
         let keptFiles = kept.values.filter { $0.kind != .folder }.map(\.path)
+        var remarks: [OutputRemark] = []
         if files.inputs != nil || !files.imports.isEmpty {
             var same = kept
             // Skip the mount if nothing changed, as is usual for an array's members.
@@ -36,14 +37,13 @@ struct MarkFinder {
             try sort(
                 globs == nil ? same.filter { $1.kind != .folder } : same, of: kept, into: &marks)
             Self.markDatabases(among: kept, in: &marks)
+            if globs == nil, Self.changesHistory(marks.git, among: keptFiles.filter(marks.isMade)) {
+                remarks.append(OutputRemark(.commit))
+            }
             if outputs != nil { marks.git.formUnion(parentsGitChanges()) }
         }
-        var remarks: [OutputRemark] = []
         if globs != nil, keptFiles.allSatisfy(marks.unchanged.contains) {
             remarks.append(OutputRemark(.noResult))
-        }
-        if globs == nil, Self.hasCommit(among: keptFiles.filter(marks.isMade)) {
-            remarks.append(OutputRemark(.commit))
         }
         let named = marks.deleted.filter { !$0.isJournal && globs?.reaches($0) != false }.sorted()
         if let text = named.reduce(into: PathTally(), { $0.add($1) }).text {
@@ -123,13 +123,13 @@ struct MarkFinder {
         return try packed.filter { try references.hasMoves(at: $0, in: top) }
     }
 
-    /// Whether the files that a task has written are new objects of Git, and a branch or a commit's message.
-    private static func hasCommit(among made: [TreePath]) -> Bool {
+    /// Whether a task has made a tag or these `changes` to Git's state, and not merely an empty repository.
+    private static func changesHistory(_ changes: Set<TreePath>, among made: [TreePath]) -> Bool {
         func hasFile(_ start: String) -> Bool {
             made.contains { $0.bytes.starts(with: start.utf8) }
         }
-        return hasFile(".git/objects/")
-            && [".git/refs/heads/", ".git/COMMIT_EDITMSG"].contains(where: hasFile)
+        guard hasFile(".git/objects/") || !hasFile(".git/description") else { return false }
+        return !changes.isEmpty || hasFile(".git/refs/tags/")
     }
 
     /// What the task's parents have changed in Git's state; it has started from the files that they left.

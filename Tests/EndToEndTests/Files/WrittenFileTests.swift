@@ -8,7 +8,8 @@ import Testing
 @Suite(.sharesCore, .needsContainers, .needs("python3"), .needs("git"), .timeLimit(.minutes(30)))
 struct WrittenFileTests {
     private static let places = [
-        "brings_the_home", "guards_the_home", "brings_new_files_without_a_project",
+        "brings_the_home", "adds_to_earlier_results", "guards_the_home",
+        "brings_new_files_without_a_project",
     ]
     private static let outside = [
         "brings_named_paths", "resumes_with_all_outputs", "passes_on_after_any_end",

@@ -72,6 +72,7 @@ final class ModelCluster: Sendable {
             var marks = OutputMarks()
             marks.unchanged = Set(try unchanged.keys.map(TreePath.init))
             marks.deleted = Set(try run.deleted.map(TreePath.init))
+            marks.isOfSequence = run.view.spec?.sequence == true
             if run.git == .inMarks { marks.git = [try TreePath(".git/HEAD")] }
             let others = unchanged.merging(run.gitFiles) { own, _ in own }
             return ResultPart(

@@ -19,6 +19,13 @@ final class ResultsDay {
         var model: ModelRun
         /// What each member has appended to the table.
         var rows: [String]
+        /// The runs of its schedule that it has continued.
+        var earlier: [Run] = []
+
+        var isSequence: Bool { model.view.spec?.sequence == true }
+        var sent: String { model.inputs[ResultsDay.table]?.text ?? "" }
+        /// The table that its first member began with.
+        var start: String { sent + earlier.flatMap(\.rows).joined() }
     }
 
     private static let stepCount = 14
@@ -88,7 +95,7 @@ final class ResultsDay {
         let run = runs[runs.count - 1 - Int(random.next() % UInt64(min(runs.count, 3)))]
         switch random.next() % 12 {
         case 0...1: try add(try submit())
-        case 2...3: try add(try submit(), memberCount: 3)
+        case 2...3: try add(try submit(isSequence: happens(4)), memberCount: 3)
         case 4: try runSchedule()
         case 5...6: try undo()
         case 7: try await fetch(run, follows: !ended.contains(run.model.id))
@@ -96,7 +103,7 @@ final class ResultsDay {
         }
     }
 
-    private func submit() throws -> ModelRun {
+    private func submit(isSequence: Bool = false) throws -> ModelRun {
         var view = TaskView(id: TaskID.new(), state: .complete, command: ["job"], submitted: "")
         let (sources, records) = ([PackSource(path: project)], try #require(UploadCacheFolder()))
         var (options, spec) = (PackOptions(), SpecView(command: ["job"]))
@@ -107,13 +114,14 @@ final class ResultsDay {
             for: view.id)
         spec.files = FilesView(inputs: TreeView(tree))
         (spec.localPaths, spec.localHome, spec.atHome) = ([project], disks.home, true)
+        spec.sequence = isSequence ? true : nil
         (view.spec, view.submitter, view.attempt) = (spec, "me", 1)
         return ModelRun(
             view: view, submitted: 0, inputs: [Self.table: ModelFile(text: rows, nanoseconds: 1)])
     }
 
     private func runSchedule() throws {
-        var run = try schedule ?? submit()
+        var run = try schedule ?? submit(isSequence: happens(2))
         schedule = run
         (run.view.schedule, run.view.id) = (run.id, TaskID.new())
         run.view.submitted = "2027-01-01T10:\(10 + runs.count):00.000Z"
@@ -123,19 +131,25 @@ final class ResultsDay {
     /// Lets the cluster run a task; the members of some sweeps all append the same row.
     private func add(_ submitted: ModelRun, memberCount: Int = 1) throws {
         var run = Run(model: submitted, rows: [])
+        if run.isSequence, let id = submitted.view.schedule {
+            run.earlier = runs.filter { $0.model.view.schedule == id }
+        }
         let (name, areEqual) = ("run\(runs.count)", happens(3))
         run.model.view.name = name
         if memberCount > 1 {
             run.model.view.array = ArrayProgressView(
                 members: memberCount, chunks: memberCount, counts: [:])
         }
-        let others = [Self.model, Self.settings, Self.shell, named, stray].filter { _ in happens(4)
+        let others = [Self.model, Self.settings, Self.shell, named, stray].filter { _ in
+            happens(4) && !run.isSequence
         }
         for member in 0..<memberCount {
             let row =
                 areEqual
                 ? "\(name)\n" : "\(name),\(member)\n" + (happens(3) ? "more of \(name)\n" : "")
-            var files = [Self.table: file((submitted.inputs[Self.table]?.text ?? "") + row)]
+            var files = [
+                Self.table: file(run.start + (run.isSequence ? run.rows.joined() : "") + row)
+            ]
             for path in others where member == 0 || path == Self.settings {
                 files[path] = file("<\(name) \(member)>")
             }
@@ -145,14 +159,16 @@ final class ResultsDay {
         cluster.tasks.withLock { [view = run.model.view] in $0[view.id] = view }
         runs.append(run)
         tell(
-            "submit \(name)\(submitted.view.schedule == nil ? "" : " by schedule"): \(run.rows), \(others)"
+            "submit \(name)\(run.isSequence ? " in sequence" : "")\(submitted.view.schedule == nil ? "" : " by schedule"): \(run.rows), \(others)"
         )
     }
 
     private func fetch(_ run: Run, follows: Bool) async throws {
         let view = run.model.view
         // A task that began with rows which `undo` has taken back cannot add up.
-        guard rows.hasPrefix(run.model.inputs[Self.table]?.text ?? "") else { return }
+        guard rows.hasPrefix(run.sent), !run.isSequence || hasOnlyRows(ofSequenceOf: run) else {
+            return
+        }
         tell("\(follows ? "follow" : "fetch") \(run.model.name)")
         let plan = DownloadPlan(
             path: project, home: HomeTargets(HomeRecord(of: view)),
@@ -162,30 +178,37 @@ final class ResultsDay {
             rows: rows, settings: text(of: Self.settings), fetched: fetched, count: journalCount
         )
         var parts = try cluster.parts(of: run.model)
-        if happens(2) { parts.reverse() }
+        if happens(2), !run.isSequence { parts.reverse() }
         if follows {
             var running = view
             running.state = .running
             var round = parts[0]
             round.files = try cluster.tree(
                 of: [
-                    Self.table: file(
-                        (run.model.inputs[Self.table]?.text ?? "")
-                            + run.rows[round.writerKey].prefix(2))
+                    Self.table: file(run.start + run.rows[round.writerKey].prefix(2))
                 ])
             try await Download(of: running, in: session, api).mergeRound([round])
         }
         let download = Download(of: view, in: session, api)
         let outcome = try await download.finishing { try await download.merge(parts) }
         try download.compare()
-        ended.insert(view.id)
-        let isNew = fetched.insert(view.id).inserted
+        let new = (run.earlier + [run]).filter { fetched.insert($0.model.id).inserted }
+        ended.formUnion((run.earlier + [run]).map(\.model.id))
         if journalCount > before.count { undoable = before.fetched }
         try require(
-            !isNew || rows == before.rows + run.rows.joined(),
+            rows == before.rows + new.flatMap(\.rows).joined(),
             "the rows have not come in order: \(rows)")
         try checkRows()
         try check(outcome, of: run.model, settings: before.settings)
+    }
+
+    /// Whether the table has no other task's new rows; a sequence's do not add up with those, and its download fails.
+    private func hasOnlyRows(ofSequenceOf run: Run) -> Bool {
+        let series = run.model.view.schedule
+        let all = runs.filter {
+            $0.model.id == run.model.id || series != nil && $0.model.view.schedule == series
+        }
+        return rows == run.sent || all.contains { rows == $0.start + $0.rows.joined() }
     }
 
     private func undo() throws {
@@ -210,8 +233,16 @@ final class ResultsDay {
         let files = run.outputs[0]
         try require(
             text(of: Self.shell) == nil && text(of: stray) == nil, "a guarded path was written")
+        // A schedule's run may replace what an earlier one has left.
+        let series = runs.map(\.model).filter {
+            run.view.schedule != nil && $0.view.schedule == run.view.schedule
+        }
+        let isOwn = series.contains { $0.outputs[0][Self.settings]?.text == settings }
         try require(
-            settings.map { $0 == text(of: Self.settings) }
+            settings.map {
+                $0 == text(of: Self.settings)
+                    || isOwn && files[Self.settings]?.text == text(of: Self.settings)
+            }
                 ?? (files[Self.settings] == nil || text(of: Self.settings) != nil),
             "the settings were replaced, or have not come")
         let misplaced = [Self.model, named, stray].filter {

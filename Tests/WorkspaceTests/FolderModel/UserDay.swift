@@ -1,3 +1,4 @@
+import Console
 import ControlAPI
 import Foundation
 import Glibc
@@ -223,8 +224,18 @@ final class UserDay {
             try #require(run.view.spec), try #require(try Project.find(from: project))
         )
         files.here = true
-        var steps = Steps(in: found, beside: try UploadPlan(files, for: spec, in: project), api)
-        let dependencies = try await steps.expand([DependencyView(task: parent.id)])
+        let (plan, given) = (
+            try UploadPlan(files, for: spec, in: project), [DependencyView(task: parent.id)]
+        )
+        var steps = Steps(in: found, beside: plan, api)
+        let dependencies: [DependencyView]
+        do {
+            dependencies = try await steps.expand(given)
+        } catch let refusal as ClientFailure where refusal.message.contains("later edit") {
+            // A Slurm job is only told.
+            steps = Steps(in: found, beside: plan, isJob: true, api)
+            dependencies = try await steps.expand(given)
+        }
         steps.notices.forEach(LocalUser.current.say)
         for dependency in dependencies {
             guard let top = try dependency.upload.map({ try TreePath($0) }),

@@ -32,7 +32,8 @@ struct ArrayArguments: ParsableArguments {
     var chunk: Int?
     @Option(
         help: ArgumentHelp(
-            "Run at most this many chunks at once (default: \(ArraySpec.defaults.parallelMax)).",
+            "Run at most this many chunks at once (default: \(ArraySpec.defaults.parallelMax)). "
+                + "With 1, each starts from the files of the one before.",
             valueName: "count"))
     var maxParallel: Int?
     @Option(

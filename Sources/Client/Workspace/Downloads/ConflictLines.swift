@@ -6,7 +6,7 @@ struct ConflictLines {
     private struct Line {
         let reason: MergeConflict.Reason
         let first: String
-        let advice: String?
+        let advice: [String]
         var others: [String] = []
         var moreCount = 0
         let isClash: Bool
@@ -19,9 +19,8 @@ struct ConflictLines {
     static let apartAdvice = "to give each member its own folder, add --apart DIR"
     private static let appendAdvice =
         "appended lines add up only in a file that you send with a first line"
-    private static let clashAdvice =
-        appendAdvice + "; to run the members in turn in one folder, add --chunk with their number; "
-        + apartAdvice
+    private static let chunkAdvice =
+        "to run the members in turn in one folder, add --chunk with their number"
     /// The maximum number of conflicting versions listed in one line, besides the winning file.
     private static let namedMax = 9
 
@@ -40,8 +39,10 @@ struct ConflictLines {
         let change =
             conflict.clash == nil
             ? "has changed since the task was submitted" : "another \(noun ?? "task") wrote too"
-        let apart = isClash ? Self.clashAdvice : Self.apartAdvice
-        let advice = mayPart ? apart : isClash ? Self.appendAdvice : nil
+        let advice = [
+            isClash && conflict.hasLines ? Self.appendAdvice : nil,
+            isClash && mayPart ? Self.chunkAdvice : nil, mayPart ? Self.apartAdvice : nil,
+        ].compactMap { $0 }
         if let index = lines.firstIndex(where: {
             ($0.reason, $0.isClash) == (conflict.reason, isClash)
         }) {
@@ -75,7 +76,7 @@ struct ConflictLines {
         return lines.map {
             "client: \($0.first)" + ($0.others.isEmpty ? "" : "; likewise ")
                 + $0.others.listed(of: $0.others.count + $0.moreCount)
-                + ($0.advice.map { "; \($0)" } ?? "")
+                + $0.advice.map { "; \($0)" }.joined()
         }
     }
 }

@@ -335,6 +335,7 @@ package final class Download: @unchecked Sendable {
         }
         guard !part.isRound else { return true }
         HomeLinks.remember(found.links, into: home.paths, session.origins)
+        if let top = task.spec?.resultFolder { EarlierResults(ofProject: top).add(found.unnamed) }
         session.notices.home.add(found, copiedTo: home.staysInside ? try place(of: part).path : nil)
         return home.staysInside || found.isEnough
     }

@@ -22,6 +22,8 @@ struct DownloadNotices {
     private(set) var withheldCount = 0
 
     private let task: String
+    /// What may have continued the task's files.
+    private let later: String
     private var backups = BackupNotices()
     private var hasDiverged = false
     private var (outdated, overtaken) = (NamedFiles(), NamedFiles())
@@ -46,7 +48,7 @@ struct DownloadNotices {
     private static let databaseEndings = [".db", ".duckdb", ".sqlite", ".sqlite3"]
 
     init(of task: TaskView) {
-        self.task = task.id
+        (self.task, later) = (task.id, task.schedule == nil ? "step" : "run")
         if task.arch != "\(Architecture.current)" { foreign = CompiledFiles(for: .current.other) }
     }
 
@@ -138,7 +140,7 @@ struct DownloadNotices {
         return [
             hasLeftOut ? leftOut : nil,
             outdated.text.map {
-                "kept \($0), which a later step has written again; what this one wrote is in \(outdated.place)"
+                "kept \($0), which a later \(later) has written again; what this one wrote is in \(outdated.place)"
             },
             overtaken.text.map {
                 "kept \($0), which is newer than the task's last checkpoint; that version is in \(overtaken.place)"
@@ -152,7 +154,7 @@ struct DownloadNotices {
                     + "with 'client init'; to take the task's, run: client cp \(task): ."
             },
             databases.text.map {
-                "did not replace \($0), which the task was not sent; to send it, add --home-path; to get "
+                "did not replace \($0), which the task was not sent; to send it, add --home-path \(databases.first[0]); to get "
                     + "the task's, run: \(HomeNotices.command(for: task)) FOLDER"
             },
             untoldSeparated.text.map {

@@ -72,9 +72,7 @@ struct PartMerge {
     private var provenance: Provenance {
         var provenance = session.provenance(of: part)
         provenance.lineage = lineage(from: provenance.lineage)
-        (provenance.marks, provenance.sent, provenance.synced) = (
-            marks, isInSequence ? nil : sent, synced
-        )
+        (provenance.marks, provenance.sent, provenance.synced) = (marks, sent, synced)
         let patterns = plan.request.patterns.nonEmpty ?? task.spec?.files?.download?.nonEmpty
         provenance.downloads = patterns.flatMap { try? DownloadGlobs($0) }
         provenance.hasChangedGit = hasChangedGit
@@ -95,6 +93,7 @@ struct PartMerge {
             (lineage.author, lineage.group, lineage.attempt) = ("\(array) in sequence", array, 1)
             lineage.ancestors += task.array?.retryOf ?? []
         }
+        lineage.isInSequence = isInSequence
         if isOntoFile { lineage.submittedNanoseconds = nil }
         return lineage
     }

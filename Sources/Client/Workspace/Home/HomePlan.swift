@@ -72,17 +72,21 @@ struct HomePlan: Sendable {
             checkpoints: spec.checkpointFolders.compactMap { try? TreePath($0) },
             projectLink: logical.flatMap(home.name))
         finder.taken = software?.places ?? []
-        paths = try HomePaths(among: words, named: named, finder)
+        let earlier =
+            spec.image == nil && spec.rootfs == nil
+            ? EarlierResults(ofProject: project.top).paths(in: home) : []
+        let all = named + earlier.filter { !project.file.keepsHome($0) }
+        paths = try HomePaths(among: words, named: all, finder)
         outside = OutsidePaths(among: words, visible, home: home, taken: finder.taken)
         if !paths.all.isEmpty || !outside.all.isEmpty, let shared = await shared().nonEmpty {
             finder.taken += shared
             outside = OutsidePaths(among: words, visible, home: home, taken: finder.taken)
-            paths = try HomePaths(among: words, named: named, finder)
+            paths = try HomePaths(among: words, named: all, finder)
         }
         let patterns = words.filter { $0.contains("{") && home.name(of: $0) != nil }
         if let filled = Self.filling(patterns, for: spec),
             let own = try? HomePaths(
-                among: words.filter { !patterns.contains($0) } + filled, named: named, finder)
+                among: words.filter { !patterns.contains($0) } + filled, named: all, finder)
         {
             paths = own
             paths.patterns = patterns

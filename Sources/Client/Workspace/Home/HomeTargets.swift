@@ -26,6 +26,8 @@ struct HomeTargets: Sendable {
         var refused: [TreePath] = []
         /// The files that no download writes, such as a shell's settings.
         var guarded: [TreePath] = []
+        /// The results in the home that nobody has named, and the folders above them.
+        var unnamed: Set<TreePath> = []
         /// The local paths of the first links that are copied.
         var links: [String] = []
         /// The links, anywhere in the tree, that lead into the node's `~/.cache`.
@@ -164,6 +166,7 @@ struct HomeTargets: Sendable {
             found.omitted.insert(path)
             if wanted.contains(path), entry.kind != .folder { found.refused.append(path) }
         }
+        found.unnamed = wanted
         found.paths.append(HomePath(name: "", real: home.real, isNamed: false))
     }
 

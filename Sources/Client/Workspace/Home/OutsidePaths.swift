@@ -32,7 +32,7 @@ struct OutsidePaths: Sendable {
             guard !literal.contains(".."), home.name(of: name) == nil,
                 !Self.temporaryFolders.contains(where: name.lies),
                 !all.contains(where: { $0.name == name }),
-                let real = visible.missing(name), !home.real.lies(in: real),
+                let real = visible.missing(name, mayBeMade: true), !home.real.lies(in: real),
                 !real.lies(in: home.real),
                 !taken.contains(where: { real.lies(in: $0) || $0.lies(in: real) }),
                 !visible.project.top.lies(in: real), !visible.project.top.hasPrefix(name + " "),

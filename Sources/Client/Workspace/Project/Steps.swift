@@ -105,7 +105,16 @@ package struct Steps {
         for step in missed + implied {
             uploads.insert(step, at: uploads.firstIndex { $0.task > step.task } ?? uploads.endIndex)
         }
-        for upload in uploads.prefix(Self.ancestorsMax) { await noteHiddenEdits(by: upload) }
+        for upload in uploads.prefix(Self.ancestorsMax) {
+            guard let edits = await hiddenEdits(by: upload) else { continue }
+            guard isJob || explicit.contains(upload) else {
+                throw ClientFailure(
+                    run:
+                        "the task would see \(edits); to use the step's, add --upload-from \(ShortID.of(upload.task))"
+                )
+            }
+            notices.append("the task will see \(edits)")
+        }
         await noteUnnamedFiles(of: all)
         if !isJob, let steps = implied.map(\.task).distinct.nonEmpty {
             let commands = steps.filter { !isMerged($0) }.map { "client cp \(ShortID.of($0)):" }
@@ -127,7 +136,9 @@ package struct Steps {
             // A parent that has not completed is replaced by its own retry.
             guard parent?.state == .complete else { continue }
             known[upload.task] = .some(parent)
-            await noteHiddenEdits(by: upload)
+            if let edits = await hiddenEdits(by: upload) {
+                notices.append("the task will see \(edits)")
+            }
         }
     }
 
@@ -349,22 +360,22 @@ package struct Steps {
         return standings
     }
 
-    /// Warns if an ancestor task's outputs will override local edits made since its submission.
-    private mutating func noteHiddenEdits(by upload: DependencyView) async {
+    /// Describes the local edits since a step's submission that its outputs will hide, with the cure.
+    private mutating func hiddenEdits(by upload: DependencyView) async -> String? {
         guard Lineage.submissionTime(of: upload.task) != nil,
             let files = await files(of: upload)
-        else { return }
+        else { return nil }
         let edited = standings(of: files.written, from: upload.task).filter { $1 == .edited }
-        guard let names = Self.names(edited.map(\.key)) else { return }
+        guard let names = Self.names(edited.map(\.key)) else { return nil }
         let cure =
             !isMerged(upload.task)
             ? "run 'client cp \(upload.task):', and then name that step with --after"
             : plan.unsentTops(of: edited.map(\.key)).isEmpty
                 ? "fetch all earlier steps, and leave out --upload-from"
                 : "send it with --upload or --home-path"
-        notices.append(
-            "the task will see the version from \(name(of: upload.task)), and not your later edit, of \(names); to "
-                + "use yours, \(cure)")
+        return
+            "the version from \(name(of: upload.task)), and not your later edit, of \(names); to "
+            + "use yours, \(cure)"
     }
 
     /// Warns of files in the steps' homes that are no outputs, unless the upload has them.

@@ -1,5 +1,6 @@
 import Console
 import ControlAPI
+import Glibc
 import Model
 
 /// Decides which local paths are also valid in a project's task.
@@ -45,7 +46,9 @@ struct VisiblePaths: Sendable {
     }
 
     /// Resolves `text` to a real local path if the task cannot see that path; otherwise `nil`.
-    func missing(_ text: String) -> String? {
+    ///
+    /// With `mayBeMade`, its first folder need not exist, if the user could make it.
+    func missing(_ text: String, mayBeMade: Bool = false) -> String? {
         let path = LocalPath(Self.path(in: text), in: project.folder)
         guard let first = path.names.first else { return nil }
         guard path.text.isAbsolutePath else {
@@ -56,7 +59,10 @@ struct VisiblePaths: Sendable {
         }
         // Treat the text as a file path only if its first component exists, since patterns and URL
         // paths also start with `/`.
-        guard LocalPath("/\(first)").type != nil, path.normalized != "/tmp",
+        let isNew =
+            mayBeMade && path.names.count > 1 && access("/", W_OK) == 0
+            && first.allSatisfy { $0.isLetter || $0.isNumber || "_-".contains($0) }
+        guard isNew || LocalPath("/\(first)").type != nil, path.normalized != "/tmp",
             !(provided + [project.top]).contains(where: path.normalized.lies),
             onlyBelow.map(path.normalized.lies) != false,
             !path.normalized.lies(in: TaskFiles.directory)

@@ -18,6 +18,8 @@ package struct Lineage {
     package var resumed: (tasks: [String], folders: [TreePath])?
     /// Whether the checkpoint also had their other outputs.
     package var hasResumedOutputs = false
+    /// Whether each member or run starts from the files of the one before.
+    package var isInSequence = false
 
     package init(author: String) { self.author = author }
 

@@ -48,6 +48,8 @@ package struct MergeConflict: Hashable, Sendable {
     package var reason: Reason
     /// The path in the tree, if the entry is a file and the local one is another task's or member's result.
     package var clash: TreePath?
+    /// Whether the local file of a clash ends with a newline, as one does to which lines are appended.
+    package var hasLines = false
 }
 
 /// A note for the user about something that a merge did or skipped.

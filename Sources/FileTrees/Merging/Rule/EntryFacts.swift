@@ -14,13 +14,15 @@ final class EntryFacts: MergeFacts {
     private(set) lazy var staleCompanions =
         set.map { finder.staleCompanions(in: $0, of: path) } ?? []
     private(set) lazy var isOpenForWriting = finder.isOpenForWriting(incoming.target)
+    private(set) lazy var isAsSent =
+        finder.provenance.synced == nil
+        && finder.provenance.sent?.has(incoming.target, at: path) == true
     private(set) lazy var hasDiverged =
         status.map { finder.origins.isFromEarlierRun(than: finder.provenance.lineage, $0) } == true
-        && finder.provenance.sent?.size(at: path, extendedBy: incoming) ?? .max
-            < status?.sizeBytes ?? 0
+        && extendedSizeBytes ?? .max < status?.sizeBytes ?? 0
     private(set) lazy var ends =
         finder.provenance.isFinal && incoming.endsLine && !isOpenForWriting
-        ? finder.provenance.sent?.size(at: path, extendedBy: incoming).flatMap {
+        ? extendedSizeBytes.flatMap {
             AppendedEnds(of: incoming, after: $0)
         } : nil
 
@@ -29,6 +31,11 @@ final class EntryFacts: MergeFacts {
     private lazy var set =
         status == nil && CompanionSet.split(incoming.name) == nil
         ? nil : CompanionSet(around: incoming.name, in: incoming.new.folder.file)
+    /// The size of the sent file, if both versions extend it; a sequence's has its predecessors' lines too.
+    private var extendedSizeBytes: UInt64? {
+        finder.provenance.lineage.isInSequence
+            ? nil : finder.provenance.sent?.size(at: path, extendedBy: incoming)
+    }
     private var path: TreePath { incoming.new.entry.path }
 
     init(of incoming: IncomingEntry, beside names: BesideNames, _ finder: FactFinder) {

@@ -79,6 +79,7 @@ package struct LocalHistory {
         {
             return .ancestor
         }
+        if lineage.isInSequence, origins.isFromLaterRun(than: lineage, local) { return .laterStep }
         return policy.wasSentInPlace != nil && origins.isFromStep(after: lineage.task, local)
             ? .laterStep : .download
     }

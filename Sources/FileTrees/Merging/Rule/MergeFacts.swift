@@ -74,6 +74,8 @@ protocol MergeFacts {
     var addsUp: Bool { get }
     /// Whether the task's version is one that `--sync` has sent, or that the user has had before an edit.
     var isEcho: Bool { get }
+    /// Whether the local file has the content that was sent, whatever has happened to it since.
+    var isAsSent: Bool { get }
     /// Whether both versions have the same content.
     func isEqual() throws(FileTreeError) -> Bool
     /// Whether the file or one of its companions, such as a journal, is locked or has changed.

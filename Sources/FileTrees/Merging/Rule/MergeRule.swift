@@ -78,6 +78,9 @@ package enum MergeRule: MutationSwitch {
         return switch claim {
         // The later step may have seen the version of another parent or member instead.
         case .none: .backUpResult
+        case .beside where facts.local.origin != .sibling && facts.isAsSent:
+            replacement(
+                for: facts, facts.local.isProtected ? .replaceWithBackup : .replace, mutation)
         case .beside: .saveBeside(.changedLocally)
         case .replace, .replaceWithBackup: replacement(for: facts, claim, mutation)
         }
