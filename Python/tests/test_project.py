@@ -69,7 +69,12 @@ def test_calls_read_and_write_named_paths_in_the_home(top, tmp_path_factory, mon
         assert [(runs / name).read_text() for name in "abc"] == ["1"] * 3
     with magpie.Executor(1, env={"OUT": str(runs)}) as cluster:
         cluster.submit(copy, "d").result()
-    assert f"will not come back; to get it, pass home_path='{runs}'" in capfd.readouterr().err
+        cluster.submit((Path.home() / "unnamed").write_text, "2").result()
+    assert [(runs / "d").read_text(), (Path.home() / "unnamed").read_text()] == ["1", "2"]
+    capfd.readouterr()
+    with magpie.Executor(1) as cluster:
+        cluster.submit(os.getpid).result()
+    assert "has no file" not in capfd.readouterr().err
 
 
 @pytest.mark.skipif(not os.access("/dev/fuse", os.W_OK), reason="the node needs /dev/fuse")

@@ -269,14 +269,13 @@ class StandingWorker:
             with contextlib.suppress(ClientError):
                 self._session.read_unsent(wanted)
         self._deliver(wanted)
+        if outputs.get("files"):
+            self._task.copy_home()
         if outputs.get("marks"):
             self._task.tell_lookups()
         for remark in outputs.get("remarks", ()):
-            if remark["cause"] == "home_waiting":
-                command = f"client cp '{self.task_id}:~'"
-                show(f"magpie: {remark['message']}; to get them, run: {command}\n")
             # The worker has named what its calls removed.
-            elif remark["cause"] not in ("no_result", "deleted_inputs", "unobserved"):
+            if remark["cause"] not in ("no_result", "deleted_inputs", "unobserved"):
                 self._cluster.say_once(f"magpie: {remark['message']}", remark["cause"])
 
     def _await_end(self) -> None:

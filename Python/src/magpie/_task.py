@@ -57,8 +57,6 @@ class WorkerTask:
         output, notices = self._cluster.with_retries(attempt, wanted)
         self.id = output.strip()
         self._show(notices)
-        if self._workspace.is_project and not self._workspace.has_started:
-            self._warn_of_home_paths()
         # A worker's outputs need not be kept after its end. If this fails, they only stay longer.
         with contextlib.suppress(ClientError):
             self._cluster.run("discard", self.id, stderr=subprocess.DEVNULL)
@@ -99,6 +97,16 @@ class WorkerTask:
         """Fetches the content of one of the worker's own folders."""
         self._cluster.ask("cp", f"{self.id}:{CALLS}/{path}/.", ".", wanted=wanted, cwd=into)
 
+    def copy_home(self) -> None:
+        """Fetches what the worker, which has ended, wrote in its home."""
+        if not self._workspace.is_project:
+            return
+        try:
+            self._cluster.run("cp", f"{self.id}:~", **self._workspace.process_options())
+        except ClientError as error:
+            if " has no file " not in str(error):
+                self._cluster.say_once(str(error))
+
     def errors(self, was_unreached: bool = False) -> str:
         """The end of the task's log or, if it was never reached, of `client forward`'s errors."""
         with contextlib.suppress(ClientError, OSError):
@@ -130,15 +138,6 @@ class WorkerTask:
         if self._forward:
             self._forward.stop(signal.SIGKILL)
         shutil.rmtree(self.folder, ignore_errors=True)
-
-    def _warn_of_home_paths(self) -> None:
-        """Warns that a worker only reads the paths in the home that options such as `env` name."""
-        with contextlib.suppress(ClientError):
-            for name in self.peek().json.get("spec", {}).get("home_paths", ()):
-                self._cluster.say_once(
-                    f"magpie: what calls write to ~/{name} will not come back; "
-                    f"to get it, pass home_path={str(Path.home() / name)!r}"
-                )
 
     def _show(self, notices: list[str]) -> None:
         """Shows the client's notices without the reason for a wait: the dispatcher reports that."""

@@ -35,8 +35,18 @@ extension TreePath {
 
     /// Whether the path is a tool's own record, on which no result depends.
     package var isToolRecord: Bool {
-        isHidden || isBytecode
+        isHidden && !isLastingDatabase || isBytecode
             || names.contains { Self.trackerFolders.contains(String(decoding: $0, as: UTF8.self)) }
+    }
+
+    /// Whether the name is a database's, outside caches and temporary folders; its rows are results even below a dot name.
+    package var isLastingDatabase: Bool {
+        let text = "\(self)".lowercased()
+        let below = text.split(separator: "/").dropFirst(isBeyondProject ? 1 : 0).drop {
+            $0.first != "."
+        }
+        return [".db", ".duckdb", ".sqlite", ".sqlite3"].contains(where: text.hasSuffix)
+            && !below.contains { $0 == "tmp" || $0.contains("cache") || $0.contains("history") }
     }
 
     /// Whether a path in `taskHome` is no result: bytecode, or a cache or a history below a dot name.

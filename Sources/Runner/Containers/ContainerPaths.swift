@@ -59,7 +59,7 @@ struct ContainerPaths: Sendable {
     /// Where the launcher mounts one of `TaskHome.outside`.
     func outsidePin(_ index: Int) -> String { "\(bundle)/outside-\(index)" }
     /// The record of `LayerResults`.
-    var layerResultsFile: String { "\(bundle)/layer-results" }
+    var layerResultsFile: String { "\(layer)/results" }
     /// Exists if the task fails when a pattern of `--download` matches nothing.
     var patternsMark: String { "\(bundle)/needs-matches" }
     var cachePin: String { "\(bundle)/cache" }

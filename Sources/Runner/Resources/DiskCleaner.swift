@@ -4,8 +4,8 @@ import Model
 
 /// Frees the disk from the files of a container that was stopped for filling it (decision 120).
 ///
-/// Its root file system goes first, and then whatever the node can make again. Only if that is not
-/// enough do the largest files in `/work` go, or most of its log.
+/// Its root file system goes first, but for its results, and then whatever the node can make again.
+/// Only if that is not enough do the largest files in `/work` go, or most of its log.
 struct DiskCleaner {
     let watch: ResourceWatch
     let rotator: LogRotator
@@ -25,6 +25,7 @@ struct DiskCleaner {
         func free() -> UInt64 { watch.diskSpace?.free[keyPath: victim.measure] ?? .max }
         // Add the sizes up, since a file system may report freed space only later.
         var expected = free()
+        if !hasSucceeded { work.kept.gather(paths, withStrays: false) }
         let scratch = hasSucceeded ? LayerResults(of: paths)?.scratch : nil
         for folder in scratch ?? ["\(paths.layer)/upper", paths.softwareLayers] {
             expected &+= DiskSurvey.use(of: folder)[keyPath: victim.measure]

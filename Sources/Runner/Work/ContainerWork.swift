@@ -94,11 +94,11 @@ struct ContainerWork {
         var stored = AttemptOutputs()
         if let files, Files.exists(paths.workPin), paths.wasStarted {
             stored = outputs.store(paths, files)
-            if stored.failure != nil { kept.keepUnstored(paths.id) }
             stored.inputNotice = paths.work.inputNotice
         } else if paths.exitCode != nil, paths.endCause == nil {
             stored = outputs.storeNewFiles(paths)
         }
+        if stored.failure != nil { kept.keepUnstored(paths) }
         stored.failedMembers = ChunkResults(paths: paths).failedMembers()
         stored.remarks = OutputRemarks(paths: paths).all(beside: stored.remarks, limits: limits)
         return stored
@@ -122,6 +122,7 @@ struct ContainerWork {
 
     /// Deletes what a container has written, but keeps outputs that are not stored yet.
     func emptyLayer(_ paths: ContainerPaths) {
+        kept.gather(paths)
         // Keep the rest of the layer: it is small, and needed to lift the quota.
         ["\(paths.layer)/upper", paths.softwareLayers].forEach(Files.remove)
         if paths.work.result == nil { kept.release(paths, mayHaveRun: paths.wasStarted) }

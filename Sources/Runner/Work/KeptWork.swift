@@ -40,6 +40,7 @@ package final class KeptWork: Sendable {
     /// `mayHaveRun` is whether the program started, which is only a guess after a reboot.
     func release(_ paths: ContainerPaths, mayHaveRun: Bool) {
         let (id, work) = (paths.id, paths.work)
+        if mayHaveRun { gather(paths) }
         if mayHaveRun, Files.exists(work.root), work.result.map({ $0.files != nil }) ?? true {
             folders.keep(id)
         }
@@ -48,9 +49,18 @@ package final class KeptWork: Sendable {
 
     /// Keeps a container's `/work` because its files could not be stored, and reports the kept
     /// folder ahead of that failure.
-    func keepUnstored(_ id: ContainerID) {
-        folders.keep(id)
-        report(id)
+    func keepUnstored(_ paths: ContainerPaths) {
+        gather(paths)
+        folders.keep(paths.id)
+        report(paths.id)
+    }
+
+    /// Moves the results in an ended container's root layer into its `/work`, unless they are stored.
+    func gather(_ paths: ContainerPaths, withStrays: Bool = true) {
+        guard paths.work.result == nil, !folders.isKept(paths.id),
+            let layer = LayerResults(of: paths)
+        else { return }
+        folders.change(paths.id) { layer.move(into: paths.work, withStrays: withStrays) }
     }
 
     private func report(_ id: ContainerID) {

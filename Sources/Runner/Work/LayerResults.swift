@@ -114,6 +114,34 @@ struct LayerResults {
         return listing
     }
 
+    /// Moves the results into an ended task's folder, which can outlast the layer; blocks the thread.
+    func move(into work: WorkFolder, withStrays: Bool) {
+        var (layer, options, found) = (self, PackOptions(), [TreePath]())
+        layer.keepsStrays = keepsStrays && withStrays
+        options.isUntrusted = true
+        options.filter = { path, status in
+            let decision = layer.decide(path, status, onlyNamed: false)
+            guard decision == .include, status.kind != .folder else { return decision }
+            if status.kind != nil, found.count < TreeLimits.entryCountMax { found.append(path) }
+            return .skip
+        }
+        _ = try? TreePacker.measure([PackSource(path: upper)], options: options)
+        guard !found.isEmpty, (try? Files.makeDirectory(work.root, mode: 0o755)) != nil else {
+            return
+        }
+        for path in found {
+            // The task may have left links in its folder, and none is followed.
+            var folder = Descriptor.workingDirectory.openFolder(FileName(work.root))
+            guard let place = place(of: path) else { continue }
+            for name in place.parent.bytes.split(separator: 0x2F).map({ FileName($0) }) {
+                mkdirat(folder?.number ?? -1, name.text, 0o755)
+                folder = folder?.openFolder(name)
+            }
+            let source = FileName(Array("\(upper)/".utf8) + path.bytes)
+            renameat(AT_FDCWD, source.text, folder?.number ?? -1, FileName(place.name).text)
+        }
+    }
+
     /// The task's temporary files, which can be removed without losing a result.
     var scratch: [String] {
         guard Files.status("\(upper)/tmp")?.isDirectory == true else { return [] }

@@ -118,7 +118,12 @@ final class WorkOutputs: Sendable {
     func storeNewFiles(_ paths: ContainerPaths) -> AttemptOutputs {
         guard let layer = LayerResults(of: paths), layer.isPlain else { return AttemptOutputs() }
         do {
-            return try adding(layer, to: nil, OutputMarks(), onlyNamed: false)
+            guard !folders.isKept(paths.id) else { throw RunnerError("an earlier try has failed") }
+            let outputs = try adding(layer, to: nil, OutputMarks(), onlyNamed: false)
+            if outputs.files != nil, (try? Files.makeDirectory(paths.work.directory)) != nil {
+                paths.work.record(outputs)
+            }
+            return outputs
         } catch {
             return AttemptOutputs(failure: "\(error)".replacing("\(paths.layer)/upper", with: ""))
         }

@@ -74,12 +74,13 @@ extension TaskRecord {
 
     /// Whether a node keeps the folder of one of the task's attempts, or may yet report one.
     var mayHaveKeptFolders: Bool {
-        spec.files != nil
+        spec.mayHaveOutputs
             && (content.keptFolders != nil || outcome?.reason.outputs.failure != nil
-                || attempts.contains {
-                    $0.started != nil && $0.phase <= .lost && $0.token != close?.token
-                        && $0.outputs.files == nil
-                })
+                || spec.files != nil
+                    && attempts.contains {
+                        $0.started != nil && $0.phase <= .lost && $0.token != close?.token
+                            && $0.outputs.files == nil
+                    })
     }
 }
 

@@ -35,6 +35,11 @@ struct NodeDiskTests {
             "spares_a_task_that_only_computes", "keeps_the_metrics_and_most_checkpoints", as: owner)
     }
 
+    @Test(arguments: owners)
+    func `results outside the project outlast a full disk`(owner: TestUser.Kind?) async throws {
+        try await play("keeps_results_outside_the_project", as: owner)
+    }
+
     @Test(.slow, arguments: owners)
     func `a follower costs no task and no file`(owner: TestUser.Kind?) async throws {
         try await play(

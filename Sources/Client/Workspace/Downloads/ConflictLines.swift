@@ -15,12 +15,16 @@ struct ConflictLines {
     /// Whether two results have one path, so that the folder has only one of them in its place.
     private(set) var hasClash = false
 
+    /// Whether the task is a Slurm job, which has no options of `run`.
+    var isOfJob = false
+
     /// Advice for when several array members write the same path.
     static let apartAdvice = "to give each member its own folder, add --apart DIR"
     private static let appendAdvice =
-        "appended lines add up only in a file that you send with a first line"
+        "appended lines add up only if all began with the file that you sent, and that has a first line"
     private static let chunkAdvice =
         "to run the members in turn in one folder, add --chunk with their number"
+    private static let sequenceAdvice = "to run the members in turn, end --array with %1"
     /// The maximum number of conflicting versions listed in one line, besides the winning file.
     private static let namedMax = 9
 
@@ -41,7 +45,8 @@ struct ConflictLines {
             ? "has changed since the task was submitted" : "another \(noun ?? "task") wrote too"
         let advice = [
             isClash && conflict.hasLines ? Self.appendAdvice : nil,
-            isClash && mayPart ? Self.chunkAdvice : nil, mayPart ? Self.apartAdvice : nil,
+            isClash && mayPart ? (isOfJob ? Self.sequenceAdvice : Self.chunkAdvice) : nil,
+            mayPart && !isOfJob ? Self.apartAdvice : nil,
         ].compactMap { $0 }
         if let index = lines.firstIndex(where: {
             ($0.reason, $0.isClash) == (conflict.reason, isClash)

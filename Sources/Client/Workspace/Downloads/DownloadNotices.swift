@@ -45,10 +45,10 @@ struct DownloadNotices {
 
     /// How many skipped local-only folders, such as virtual environments, are listed by name.
     private static let untouchedCountMax = 10
-    private static let databaseEndings = [".db", ".duckdb", ".sqlite", ".sqlite3"]
 
     init(of task: TaskView) {
         (self.task, later) = (task.id, task.schedule == nil ? "step" : "run")
+        conflicts.isOfJob = task.command.first == TaskClient.supervisor
         if task.arch != "\(Architecture.current)" { foreign = CompiledFiles(for: .current.other) }
     }
 
@@ -182,11 +182,11 @@ struct DownloadNotices {
             if case .replaced(_, let backup) = note, backup.cause == .diverged {
                 hasDiverged = true
             }
-        case .withheld(let local, let path, _) where path.isBeyondProject:
+        case .withheld(_, let path, _) where path.isBeyondProject:
             // A clash below a dot name is mostly that of a tool's default settings.
-            if Self.databaseEndings.contains(where: local.hasSuffix) {
-                databases.add(path.shownFromHome)
-            }
+            guard path.isLastingDatabase else { return }
+            withheldCount += 1
+            databases.add(path.shownFromHome)
         case .withheld(let path, _, let sparing):
             withheldCount += 1
             sparing == .all ? existing.add(Self.shown(path)) : unsent.add(Self.shown(path))

@@ -110,6 +110,10 @@ struct PartMerge {
         if plan.force, !isOntoFile { policy.forcedUntilNanoseconds = share?.startNanoseconds }
         policy.protectsAll =
             session.isUploadUnknown || place.protectingBackups(of: selection.subpath) != nil
+        // Such paths go along unasked, and would get a backup from every run.
+        policy.trustsResults =
+            place.beyondProject.map { $0.name.isAbsolutePath || $0.place?.isHidden == true }
+            ?? false
         if let compared = comparison?.scope { policy.wasSentInPlace = compared.wasSentInPlace }
         if !isInProject { policy.wasSentInPlace = { _ in true } }
         policy.sparing = sparing

@@ -12,7 +12,7 @@ struct EarlierResults {
     private let prefix: String
 
     /// How many names go along, the newest first, and their bounds together and for each.
-    private static let nameCountMax = 16
+    private static let nameCountMax = 64
     private static let sizeBytesMax: UInt64 = 256 << 20
     private static let entryCountMax = 2_000
 
@@ -22,7 +22,8 @@ struct EarlierResults {
 
     /// Remembers the topmost of these entries of a task's home that belong to one program.
     func add(_ paths: Set<TreePath>) {
-        let shared = MissedPaths.sharedFolders.compactMap(HomePath.place) + [.taskHome]
+        let shared =
+            (MissedPaths.sharedFolders + [".local/state"]).compactMap(HomePath.place) + [.taskHome]
         let tops = paths.filter { shared.contains($0.parent) && !shared.contains($0) }
         let names = tops.sorted().prefix(Self.nameCountMax).map { $0.shownFromHome.dropFirst(2) }
         _ = memo.add(names.filter { !$0.contains(where: \.isNewline) }.map { prefix + $0 })

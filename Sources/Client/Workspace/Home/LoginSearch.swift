@@ -36,7 +36,9 @@ enum LoginSearch {
     }
 
     /// Searches a path; with `isStrict`, for the settings of an unknown tool, each file is read.
-    static func search(_ path: HomePath, isStrict: Bool) -> Finding {
+    static func search(
+        _ path: HomePath, isStrict: Bool, sizeBytesMax: UInt64 = TreeLimits.sizeBytesMax
+    ) -> Finding {
         let head = head(of: path.real)
         let settings = head.filter { !" \"".contains($0) }.replacing(":", with: "=").replacing(
             "key-data", with: "secret")
@@ -47,6 +49,7 @@ enum LoginSearch {
             hasKey = hasKey || isKey(entry.name)
             return .include
         }
+        options.sizeBytesMax = sizeBytesMax
         options.isCanceled = { hasKey || count > entryCountMax }
         let total = try? TreePacker.measure([path.source], options: options)
         guard !hasKey else { return .key }

@@ -97,10 +97,10 @@ struct ArgumentPaths: Sendable {
             guard !visible.project.file.keepsHome(LocalPath(path, in: visible.project.folder).path)
             else { continue }
             if let option = userHome.flatMap({ HomePaths.option(for: path, in: $0, visible) }) {
-                guard !options.contains(option) else { continue }
+                guard !options.contains(option), hasContent(path) else { continue }
                 lines.append(
-                    "the script names \(Shell.quoted(path)), which is not part of the run; to send it, and get what "
-                        + "is written there, add: \(option)")
+                    "the script names \(Shell.quoted(path)), which is not part of the run; to send it, "
+                        + "add: \(option)")
                 options.append(option)
                 continue
             }
@@ -133,6 +133,12 @@ struct ArgumentPaths: Sendable {
             + [more, typed?.example(adding: options.distinct)].compactMap { $0 }
     }
 
+    /// Whether there is something to send at a path, or at what its wildcards or variables may stand for.
+    private func hasContent(_ path: String) -> Bool {
+        let local = LocalPath(path, in: visible.project.folder)
+        return local.type != nil || path.contains(where: "{*?[$".contains)
+    }
+
     private typealias Cure = (text: String, option: String?, spelling: String?)
 
     private func cure(forOutside path: String) -> Cure? {
@@ -152,7 +158,8 @@ struct ArgumentPaths: Sendable {
             return real == cache ? nil : (text, nil, nil)
         }
         guard !outside.sent.contains(where: { real.lies(in: $0.real) }) else { return nil }
-        let comesBack = outside.contains(real)
+        let isInHome = userHome?.name(of: real) != nil && plan.landings.home != nil
+        let comesBack = outside.contains(real) || isInHome
         guard LocalPath(real).type != nil && !isEmpty || isPattern else {
             guard !comesBack else { return nil }
             // Suggest a name that matches no existing file, however `{}` is filled in.
@@ -168,6 +175,12 @@ struct ArgumentPaths: Sendable {
         let loss =
             start + "the task will not see it"
             + (comesBack ? "; " : ", and what it writes there will not come back; ")
+        // What a task writes into a folder of `--with` does not come back.
+        if let userHome, userHome.isHidden(real), !isJob,
+            let option = HomePaths.option(for: real, in: userHome, visible, allowsDots: true)
+        {
+            return (loss + "to send it, add: \(option)", option, real)
+        }
         let folder = LocalPath(real).type == S_IFDIR ? real : LocalPath(real).parent.path
         if SoftwareView.isFree(folder), !visible.project.top.lies(in: folder),
             home?.lies(in: folder) != true

@@ -47,6 +47,7 @@ struct TaskResults {
         } else if let name = choice.checkpoint {
             take(try task.checkpoint(named: name))
         } else if choice.runPatterns == nil, task.spec?.files == nil, task.outputs?.files == nil,
+            task.outputs?.kept == nil, choice.attempt == nil,
             task.array == nil || task.results == nil
         {
             throw ClientFailure(

@@ -77,7 +77,7 @@ struct TaskController: Sendable {
             max((NodeDriver.wallTime - $0.time) / .seconds(1), 0)
         }
         for (index, attempt) in task.attempts.enumerated()
-        where task.spec.files != nil && attempt.started != nil && attempt.phase.isTerminal {
+        where task.spec.mayHaveOutputs && attempt.started != nil && attempt.phase.isTerminal {
             let ranks =
                 task.ranks.isEmpty
                 ? [] : try await driver.read { $0.ranks(of: task.id, attempt: attempt.token) }

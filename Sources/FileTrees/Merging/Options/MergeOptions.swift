@@ -99,6 +99,8 @@ package struct MergePolicy {
     package var forcedUntilNanoseconds: Int64?
     /// Whether even unchanged uploads and other tasks' downloads are backed up when they are replaced.
     package var protectsAll = false
+    /// Whether a task's file that was sent again needs no backup, in spite of `protectsAll`.
+    package var trustsResults = false
     /// Whether an input was sent from where it would be written, so that the user has deleted it if
     /// it is missing; `nil` unless the destination is the folder that was sent.
     package var wasSentInPlace: ((TreePath) -> Bool)?

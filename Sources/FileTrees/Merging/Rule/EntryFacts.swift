@@ -76,7 +76,8 @@ final class EntryFacts: MergeFacts {
     var sparing: Sparing? {
         if let main = path.mainFile, let cause = finder.withheld[main] { return cause }
         guard status != nil, let sparing = finder.policy.sparing(path), !local.isForced,
-            !local.origin.isThisTask, local.origin != .ancestor
+            !local.origin.isThisTask, local.origin != .ancestor,
+            sparing != .all || local.origin != .laterStep
         else { return nil }
         return sparing == .all || isUnseen ? sparing : nil
     }

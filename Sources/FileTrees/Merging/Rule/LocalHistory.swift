@@ -31,9 +31,11 @@ package struct LocalHistory {
             origin == .sibling && (isUnchanged || isForced)
             && !journal.confirmed.contains(local.fingerprint)
         let mayBeHidden = lineage.parentNanoseconds.map { !local.isUnchanged(since: $0) } ?? false
+        let isTrusted = policy.trustsResults && origin == .download && upload.wasSent(local)
         return Standing(
             isOlderSibling ? .download : origin, hasChanged: !isUnchanged,
-            isProtected: policy.protectsAll || mayBeHidden, isForced: policy.force || isForced)
+            isProtected: policy.protectsAll && !isTrusted || mayBeHidden,
+            isForced: policy.force || isForced)
     }
 
     /// What a task that has written its version may do to a local file.
