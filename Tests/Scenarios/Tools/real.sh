@@ -105,6 +105,8 @@ try_yolo() {
     with_python
     mkdir -p ~/.config; rm -rf ~/.config/Ultralytics
     yolo settings sync=False weights_dir="$HOME/weights"
+    # Ultralytics makes the file private, and the client offers no private file.
+    chmod 644 ~/.config/Ultralytics/settings.json
     mkdir -p ~/weights
     python -c 'import sys, ultralytics; ultralytics.YOLO("yolo11n.yaml").save(sys.argv[1])' ~/weights/yolo11n.pt
     cp "$(python -c 'from ultralytics import ASSETS; print(ASSETS)')/bus.jpg" .
@@ -297,16 +299,22 @@ try_bowtie() {
 }
 
 try_installs() {
-    says_to_install_at_home() { run "$@"; said 'install it at home'; prints 1 lines; }
+    # holds_back NAME COMMAND: the client's one line has a command that fetches the installed file NAME.
+    holds_back() {
+        run "${@:2}"; prints 1 lines
+        rm -rf "$work/held"
+        bash -c "$(sed -n 's/.*, run: \(client cp .*\) FOLDER$/\1/p' "$work/said") $work/held"
+        find "$work/held" -type f -name "$1" | grep .
+    }
     printf 'install:\n\tinstall -D Makefile $(HOME)/.local/bin/tool\n' >Makefile
-    says_to_install_at_home make install
+    holds_back tool make install; [ ! -e ~/.local/bin/tool ]
     mkdir -p small/R "$(Rscript -e 'cat(path.expand(Sys.getenv("R_LIBS_USER")))')"
     printf 'Package: small\nVersion: 1.0\n' >small/DESCRIPTION; touch small/NAMESPACE; echo 'one <- 1' >small/R/one.R
     R CMD INSTALL small
-    says_to_install_at_home R CMD INSTALL small
+    holds_back small.rdb R CMD INSTALL small
     python3 -m venv .venv; PATH=$PWD/.venv/bin:$PATH
     echo 'import setuptools; setuptools.setup(name="tiny", py_modules=["setup"])' >setup.py
-    says_to_install_at_home pip install .
+    holds_back setup.py pip install .; if pip show tiny; then return 1; fi
 }
 
 try_julia() {
