@@ -1,6 +1,11 @@
 import Glibc
 
 extension FileOrigins {
+    /// Whether a local path has a file that was sent, and at most replaced and put back since.
+    package func hasSentFile(at path: [UInt8]) -> Bool {
+        Descriptor.workingDirectory.status(of: FileName(path), follows: true).map(wasSent) ?? false
+    }
+
     /// The size of a file or folder in which all is as downloads have left it; otherwise `nil`.
     ///
     /// It is also `nil` without any file, or with more than `entryCountMax` entries.

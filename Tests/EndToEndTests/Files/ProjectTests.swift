@@ -103,7 +103,7 @@ struct ProjectTests {
             holds ../answer "$(sh -c "$ask")"
             exits 1 client run grep -r 'hunte[r]2' .git
             [ "$(client run git remote get-url origin)" = https://example.org/a.git ]
-            exits 0 client run git tag made; said "skipped the task's .git"
+            exits 125 client run git tag made; said "skipped the task's .git"
             exits 1 client cp @last:.git; exits 125 client run --download .git true
             [ -z "$(git tag)" ]
             git worktree add -q ../other; cd ../other

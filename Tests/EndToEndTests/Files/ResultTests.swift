@@ -182,8 +182,8 @@ struct ResultTests {
                 #"""
                 commit='git -c user.name=a -c user.email=a@example.com commit -qam 1'
                 git init -q; echo 1 >a; git add a; $commit; echo 2 >a
-                exits 0 client run --here --upload .git --delete sh -c "$commit; git gc -q"
-                said "skipped the task's .git"; lines 1
+                exits 125 client run --here --upload .git --delete sh -c "$commit; git gc -q"
+                said "skipped the task's .git"; said 'Git commit'; lines 3
                 [ "$(git rev-list --count HEAD)" = 1 ]
                 exits 0 client run --here --upload .git --download .git --delete sh -c "$commit; git gc -q"
                 [ "$(git rev-list --count HEAD)" = 2 ]; git fsck

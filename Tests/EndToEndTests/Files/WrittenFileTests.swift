@@ -40,7 +40,7 @@ struct WrittenFileTests {
             try await TestCluster.run(of: 1, user: try TestUser(kind, in: folder)) {
                 try await $0.play(
                     Self.places + Self.merges + Self.failures + Self.sequences + Self.steps,
-                    of: ["Home", "Written"])
+                    of: ["Home", "Written"], ["HAS_ONE_USER": "\(kind == .alone)"])
             }
         }
     }

@@ -30,7 +30,9 @@ struct MissedPaths {
     /// The most entries of a folder with a login that are offered one by one.
     private static let entryCountMax = 24
     /// Parts of the names of caches, logs and the like, which change no result.
-    private static let trivia = ["cache", "history", ".lock", ".log", ".pid", "readme"]
+    private static let trivia = [
+        "cache", "history", ".lock", ".log", ".pid", "readme", "telemetry",
+    ]
 
     /// Sorts `names`, which are relative to the home; `cause` is how a question introduces each.
     ///

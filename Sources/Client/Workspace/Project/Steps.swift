@@ -347,17 +347,18 @@ package struct Steps {
         -> [TreePath: StepFile.Standing]
     {
         let since = Lineage.submissionTime(of: step) ?? .min
-        var standings: [TreePath: StepFile.Standing] = [:]
-        for (path, file) in files {
-            var local = Array("\(project.top)/".utf8) + path.bytes
-            if let home, TreePath.taskHome.contains(path) {
-                local = Array(home.utf8) + path.bytes.dropFirst(TreePath.taskHome.bytes.count)
-            } else if TreePath.outside.contains(path) {
-                local = Array(path.bytes.dropFirst(TreePath.outside.bytes.count))
-            }
-            standings[path] = file.standing(at: local, since: since, origins)
+        return files.reduce(into: [:]) {
+            $0[$1.key] = $1.value.standing(at: localPath(of: $1.key), since: since, origins)
         }
-        return standings
+    }
+
+    private func localPath(of path: TreePath) -> [UInt8] {
+        if let home, TreePath.taskHome.contains(path) {
+            return Array(home.utf8) + path.bytes.dropFirst(TreePath.taskHome.bytes.count)
+        }
+        return TreePath.outside.contains(path)
+            ? Array(path.bytes.dropFirst(TreePath.outside.bytes.count))
+            : Array("\(project.top)/".utf8) + path.bytes
     }
 
     /// Describes the local edits since a step's submission that its outputs will hide, with the cure.
@@ -365,7 +366,10 @@ package struct Steps {
         guard Lineage.submissionTime(of: upload.task) != nil,
             let files = await files(of: upload)
         else { return nil }
-        let edited = standings(of: files.written, from: upload.task).filter { $1 == .edited }
+        let sent = UploadCacheFolder()?.origins(for: upload.task)
+        let edited = standings(of: files.written, from: upload.task).filter {
+            $1 == .edited && sent?.hasSentFile(at: localPath(of: $0)) != true
+        }
         guard let names = Self.names(edited.map(\.key)) else { return nil }
         let cure =
             !isMerged(upload.task)
