@@ -32,5 +32,5 @@ trainer = lightning.Trainer(max_epochs=8, log_every_n_steps=1, enable_progress_b
 trainer.fit(Line(RATE), torch.utils.data.DataLoader(torch.randn(80, 1), batch_size=8))
 pathlib.Path("results").mkdir(exist_ok=True)
 final = {"loss": float(trainer.callback_metrics["loss"])}
-pathlib.Path("results/final.json").write_text(json.dumps(final))
+pathlib.Path(f"results/{sys.argv[1]}.json").write_text(json.dumps(final))
 print("loss", final["loss"])
