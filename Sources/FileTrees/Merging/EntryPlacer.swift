@@ -45,6 +45,8 @@ final class EntryPlacer {
             EntryFacts(of: incoming, beside: beside, finder), result.conflictCount
         )
         let action = try MergeRule.action(for: facts, mutation: policy.mutation)
+        // The final version may add up with the earlier run's.
+        if action == .backUpAndWrite(.diverged), postpones(incoming) { return }
         switch (action, facts.status) {
         case (.stay, _): break
         case (.confirm, _): result.identicalCount += 1

@@ -117,7 +117,7 @@ struct ResultPropertyTests {
                     rm -rf local; cp -a sent local
                     for member in 1 2; do (cd local; MAGPIE_ARRAY_INDEX=$member sh -c "$PROGRAM"); done
                     (cd sent; exits 0 client run \#(isProject ? "" : "--here") --delete \#(story.options()) sh -c "$PROGRAM") ||
-                        said 'matches no file'
+                        said 'matche[sd] no file'
                     list local >expected; list sent >found
                     comm -3 expected found | awk '{ print $1 }' | sort -u | xargs echo differing
                     grep -v 'moved .*, which the task deleted' "$OWN/errors" || true
