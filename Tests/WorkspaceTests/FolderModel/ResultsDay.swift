@@ -74,6 +74,7 @@ final class ResultsDay {
             try Files.makeDirectory("\(project)/d")
             try Files.write([], to: "\(project)/magpie.toml")
             try Files.write(text: "n,loss\n", to: "\(project)/\(Self.table)")
+            chmod("\(project)/\(Self.table)", file("").mode)
         }
         for _ in 0..<Self.stepCount { try await command { try await act() } }
     }
