@@ -8,7 +8,7 @@ package struct OutputRemark: Hashable, Sendable {
         case killedWriter = "killed_writer"
         /// There are new files outside `/work`, the home and the named paths; they are among the outputs.
         case outsideFiles = "outside_files"
-        /// A pattern of `--download` matches nothing, so all changed files are among the outputs.
+        /// A pattern of `--download` matches no result, so all changed files are among the outputs.
         case unmatched
         /// The task made a Git commit, tag or stash, or changed its branch, and its `.git` does not come back.
         case commit
@@ -101,7 +101,7 @@ package struct OutputRemark: Hashable, Sendable {
             "it wrote files where nothing comes back\(paths); in a project, name their folder in "
                 + "the command; elsewhere, write them below the working folder"
         case .unmatched:
-            "--download matches no file\(paths); all new and changed files are kept for 'client cp'"
+            "--download matches no file that it wrote\(paths); all new and changed files are kept for 'client cp'"
         case .commit:
             "it made a Git commit, tag, stash or checkout, and only its files come back; do that on your machine"
         case .strayFiles:

@@ -34,6 +34,8 @@ final class WorkOutputs: Sendable {
     /// The most caches per task folder for repeated snapshots; a path's hash selects its cache.
     private static let roundCachesMax = 16
 
+    private typealias Selection = (tree: FileTree, marks: OutputMarks, remarks: [OutputRemark])
+
     let lent: LentTrees
     private let blobs: BlobStore
     private let folders: WorkFolders
@@ -82,27 +84,30 @@ final class WorkOutputs: Sendable {
         let checkpoint = CheckpointFolder(in: folder)
         HomeLookups(of: paths).removeWhiteouts()
         try checkpoint?.rollBack(from: blobs)
-        var files = files
-        var tree = try store(try folder.outputs(of: files), of: folder, unlessEmpty: true)
-        let unmatched = try unmatchedPatterns(of: files, in: tree, paths)
-        if unmatched != nil {
-            files.downloads = []
-            tree = try store(nil, of: folder, unlessEmpty: true)
+        let hidden = checkpoint?.rolledBackPaths ?? []
+        var found = try select(files, of: folder, hidden: hidden)
+        var unmatched = try unmatchedPatterns(of: files, in: found.tree, paths)
+        let isStale = paths.needsMatches && found.remarks == [OutputRemark(.noResult)]
+        if unmatched != nil || isStale {
+            var unfiltered = files
+            unfiltered.downloads = []
+            let all = try select(unfiltered, of: folder, hidden: hidden)
+            // A build that is up to date writes no other file either.
+            if unmatched == nil, try hasResult(all) { unmatched = remark(on: files.downloads) }
+            if unmatched != nil { found = all }
         }
-        // Ignore errors: outputs can be returned without output marks.
-        let found = try? MarkFinder(folder: folder, files: files, blobs: blobs)
-            .find(for: tree.entryCount == 0 ? nil : tree, hidden: checkpoint?.rolledBackPaths ?? [])
-        var marks = found?.0 ?? OutputMarks()
+        var marks = found.marks
         try CarriedWork(folder: folder, blobs: blobs).mark(&marks)
         var outputs = try adding(
-            LayerResults(of: paths), to: tree, marks, onlyNamed: !files.downloads.isEmpty)
+            LayerResults(of: paths), to: found.tree, marks,
+            onlyNamed: !files.downloads.isEmpty && unmatched == nil)
         let held = HeldFiles(of: paths)
         if held.hasFiles {
             outputs.files = try adding(to: outputs.files) {
                 try held.pack(into: $0, $1, reading: blobs.treeSource)
             }
         }
-        outputs.remarks += [unmatched].compactMap { $0 } + (found?.1 ?? [])
+        outputs.remarks += [unmatched].compactMap { $0 } + found.remarks
         marks.looked = HomeLookups(of: paths).names
         if !marks.isEmpty {
             let writer = blobs.writer(for: .outputs)
@@ -112,6 +117,28 @@ final class WorkOutputs: Sendable {
         }
         folder.record(outputs)
         return outputs
+    }
+
+    /// Stores the outputs that `files` asks for, and compares them with the inputs.
+    private func select(_ files: TaskFiles, of folder: WorkFolder, hidden: [TreePath]) throws
+        -> Selection
+    {
+        let tree = try store(try folder.outputs(of: files), of: folder, unlessEmpty: true)
+        // Ignore errors: outputs can be returned without output marks.
+        let found = try? MarkFinder(folder: folder, files: files, blobs: blobs)
+            .find(for: tree.entryCount == 0 ? nil : tree, hidden: hidden)
+        return (tree, found?.0 ?? OutputMarks(), found?.1 ?? [])
+    }
+
+    /// Whether the task has made a file that is no tool's own record.
+    private func hasResult(_ found: Selection) throws -> Bool {
+        guard found.tree.entryCount > 0 else { return false }
+        var hasResult = false
+        let reader = try blobs.reader(of: found.tree.digest)
+        try TreeManifest(root: found.tree.digest, from: reader).forEachEntry(from: reader) {
+            if $0.kind == .file, !$0.path.isToolRecord, found.marks.isMade($0.path) { hasResult = true }
+        }
+        return hasResult
     }
 
     /// Stores the new files of a container that ran without `/work`; blocks the thread.
@@ -177,9 +204,7 @@ final class WorkOutputs: Sendable {
     private func unmatchedPatterns(of files: TaskFiles, in tree: FileTree, _ paths: ContainerPaths)
         throws -> OutputRemark?
     {
-        guard Files.exists(paths.patternsMark), paths.exitCode == 0, paths.endCause == nil,
-            !files.downloads.isEmpty
-        else { return nil }
+        guard paths.needsMatches, !files.downloads.isEmpty else { return nil }
         var patterns = files.downloads
         if tree.entryCount > 0 {
             let reader = try blobs.reader(of: tree.digest)
@@ -191,7 +216,11 @@ final class WorkOutputs: Sendable {
             let deleted = try paths.work.view { try DeletedInputs(in: $0, changes: $1).paths }
             patterns = try DownloadGlobs.unmatched(patterns, among: deleted)
         }
-        return patterns.reduce(into: PathTally()) { $0.add(Array($1.utf8)) }.wholeText.map {
+        return remark(on: patterns)
+    }
+
+    private func remark(on unmatched: [String]) -> OutputRemark? {
+        unmatched.reduce(into: PathTally()) { $0.add(Array($1.utf8)) }.wholeText.map {
             OutputRemark(.unmatched, detail: $0)
         }
     }
@@ -332,5 +361,12 @@ final class WorkOutputs: Sendable {
             let message = "could not copy the task's files: \(folder.describe(error))"
             return .failure(SnapshotFailure(isMissing ? .notFound : .storage, message))
         }
+    }
+}
+
+extension ContainerPaths {
+    /// Whether the program has succeeded, and each pattern of its `--download` must match.
+    fileprivate var needsMatches: Bool {
+        Files.exists(patternsMark) && exitCode == 0 && endCause == nil
     }
 }
