@@ -319,6 +319,22 @@ int magpie_set_attribute(int descriptor, const char *name, const void *value, si
     return fsetxattr(descriptor, name, value, size, 0);
 }
 
+long magpie_peek(int descriptor, void *bytes, size_t size) {
+    struct stat status;
+    int copy[2];
+    if (fstat(descriptor, &status) != 0) return -1;
+    if (S_ISREG(status.st_mode)) return pread(descriptor, bytes, size, lseek(descriptor, 0, SEEK_CUR));
+    if (S_ISSOCK(status.st_mode)) return recv(descriptor, bytes, size, MSG_PEEK | MSG_DONTWAIT);
+    if (pipe2(copy, O_CLOEXEC) != 0) return -1;
+    long count = tee(descriptor, copy[1], size, SPLICE_F_NONBLOCK);
+    if (count > 0) count = read(copy[0], bytes, (size_t)count);
+    int error = errno;
+    close(copy[0]);
+    close(copy[1]);
+    errno = error;
+    return count;
+}
+
 int magpie_has_attribute(int descriptor, const char *name) {
     return fgetxattr(descriptor, name, NULL, 0) >= 0;
 }

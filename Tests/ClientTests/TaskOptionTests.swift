@@ -98,6 +98,7 @@ import Testing
             "account", "dataHolders", "retried", "scheduleRole", "sketches", "submitter",
             "submittingTask", "parallelCeiling", "accountName", "memoryCapBytes",
             "hasTrustedSubmitter", "unknownFields", "replaced", "architecture", "isStrict",
+            "isOfferedInput",
         ]
         // The API omits software digests, so these samples can't set `software`;
         // `SoftwareUploadTests` covers it.

@@ -5,7 +5,7 @@ import Testing
 
 @testable import Runner
 
-/// Tests of terminals whose client is gone.
+/// Tests of terminals and offered pipes whose client is gone.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30))) struct HangUpTests {
     private func start(_ script: String, in bench: RunnerBench, hasClient: Bool = true) async throws
         -> ContainerID
@@ -16,6 +16,27 @@ import Testing
         try await bench.start(id, spec)
         if hasClient { _ = try await bench.open(id, .input) }
         return id
+    }
+
+    @Test func `only a program that has drained an offered pipe is killed`() async throws {
+        try await RunnerBench.run {
+            $0.execSilenceMax = .milliseconds(100)
+        } _: { bench in
+            var ids: [ContainerID] = []
+            for script in ["sleep 1000", "read line; sleep 1000", "cat"] {
+                var spec = TaskSpec(command: ["sh", "-c", script])
+                spec.isOfferedInput = true
+                let id = bench.newID()
+                try await bench.start(id, spec)
+                let key = try await bench.open(id, .input)
+                _ = await bench.runner.execSession(
+                    id, key, .write(Array("1\n2\n".utf8), at: 0, isEnd: false))
+                ids.append(id)
+            }
+            #expect(try await bench.end(of: ids[2]) == .exited(ExitStatus(code: 137)))
+            #expect(bench.notes(of: ids[2]).contains { $0.contains("client with its input") })
+            for id in ids.prefix(2) { #expect(!bench.processes(id).isEmpty) }
+        }
     }
 
     @Test func `a shell is hung up at its prompt, but not while it runs a command`() async throws {

@@ -128,6 +128,10 @@ int magpie_make_node(int directory, const char *name, uint32_t mode, uint32_t ma
 /// Sets an extended attribute; 0, or -1 and errno.
 int magpie_set_attribute(int descriptor, const char *name, const void *value, size_t size);
 
+/// Copies the next bytes of a file, pipe or socket, and leaves them unread; their count, 0 at the
+/// end, or -1 and errno, which is EAGAIN if none have come yet.
+long magpie_peek(int descriptor, void *bytes, size_t size);
+
 /// Whether an open file has an extended attribute.
 int magpie_has_attribute(int descriptor, const char *name);
 

@@ -77,7 +77,8 @@ package struct ExecInputBuffer: Sendable {
     /// The buffer's capacity; the client blocks when it is full.
     package static let sizeBytesMax = 64 << 10
 
-    package init() {}
+    /// Makes a buffer for the input from the offset `taken` on.
+    package init(taken: UInt64 = 0) { self.taken = taken }
 
     /// Whether more input fits.
     package var hasRoom: Bool { waiting.count < ExecInputBuffer.sizeBytesMax }

@@ -58,6 +58,8 @@ package struct TaskSpec: Hashable, Sendable {
     /// Whether each member of an array, or each run of a schedule, starts from the files of the one
     /// before it; that holds only while they run one at a time.
     package var isSequence = false
+    /// Whether a client offers its standard input, of which it gives up only what the program reads.
+    package var isOfferedInput = false
     /// The submitter's `HOME`, if that is a link to `localHome`.
     package var homeLink: String?
     /// The folders below `localHome` in which the node notes what the task looks for; `.` is the home.
@@ -235,6 +237,7 @@ package struct TaskSpec: Hashable, Sendable {
         .flag(153, \.isStrict),
         .list(154, \.outsidePaths, of: .text(max: TaskFiles.pathSizeBytesMax), max: homePathsMax),
         .flag(155, \.isSequence),
+        .flag(157, \.isOfferedInput),
     ]
 
     /// The default for how long the cluster waits for a paused attempt.

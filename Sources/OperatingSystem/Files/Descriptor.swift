@@ -114,6 +114,24 @@ package final class Descriptor: @unchecked Sendable {
 
     // MARK: Streams
 
+    /// How many bytes wait in a pipe or a terminal.
+    package var unreadCount: Int {
+        var count: Int32 = 0
+        return ioctl(number, UInt(FIONREAD), &count) == 0 ? Int(count) : 0
+    }
+
+    /// The next bytes of a file, pipe or socket, which stay unread; empty at the end.
+    ///
+    /// It does not wait, and fails with `EAGAIN` if no bytes have come yet.
+    package func peek() -> [UInt8]? {
+        var result = 0
+        let bytes = [UInt8](unsafeUninitializedCapacity: Self.partSizeBytes) { buffer, count in
+            result = magpie_peek(number, buffer.baseAddress, Self.partSizeBytes)
+            count = max(result, 0)
+        }
+        return result < 0 ? nil : bytes
+    }
+
     /// Performs one read, and returns the byte count, which is 0 at EOF.
     package func readPart(
         into buffer: UnsafeMutableRawBufferPointer, at offset: Int? = nil, waits: Bool = true

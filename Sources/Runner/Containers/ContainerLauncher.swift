@@ -187,7 +187,7 @@ struct ContainerLauncher {
         if spec.options.terminal != nil {
             // Keep stdin open: the user may reattach.
             arguments += ["-t", "-i", "--leave-stdin-open"]
-        } else if spec.options.hasInput {
+        } else if spec.options.hasInput || spec.isOfferedInput {
             arguments += ["-i"]
         }
         let options = runtime.options + ["--log=\(paths.runtimeLog)", "--log-format=json"]

@@ -91,6 +91,7 @@ struct ContainerMaker {
                 try Files.write(text: kind.rawValue, to: paths.inputMark)
                 if spec.notify == .attached { try Files.write([], to: paths.clientMark) }
             }
+            if spec.isOfferedInput { try OfferedPipe.prepare(paths) }
             for directory in ["upper", "work"] {
                 try Files.makeDirectory("\(paths.layer)/\(directory)", mode: 0o755)
             }

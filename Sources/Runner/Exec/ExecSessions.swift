@@ -120,12 +120,13 @@ final class ExecSessions: @unchecked Sendable {
 
     /// Attaches to a container's input, if it has one, before its program reads from it.
     func beginInput(_ paths: ContainerPaths) {
-        guard let kind = Files.text(paths.inputMark).flatMap({ AttachSession.Kind(rawValue: $0) })
-        else { return }
+        let kind = Files.text(paths.inputMark).flatMap { AttachSession.Kind(rawValue: $0) }
+        let endpoint: (any SessionEndpoint)? =
+            kind.map { AttachSession(paths, $0) } ?? OfferedPipe(of: paths)
+        guard let endpoint else { return }
         let pump = SessionPump(
-            AttachSession(paths, kind), endsWithSilence: false,
-            silenceMax: configuration.execSilenceMax)
-        lock.withLock { inputs[paths.id] = pump }
+            endpoint, endsWithSilence: false, silenceMax: configuration.execSilenceMax)
+        lock.withLock { inputs.updateValue(pump, forKey: paths.id) }?.close()
         pump.start {}
     }
 
@@ -143,6 +144,12 @@ final class ExecSessions: @unchecked Sendable {
         }
         return inputs.filter { $1.silence > time && !entered.contains($0) && isTerminal($0) }
             .map { ContainerPaths($0.key, configuration) }.filter { Files.exists($0.clientMark) }
+    }
+
+    /// The containers whose program waits for more offered input, and has had no client for `time`.
+    func starved(for time: Duration) -> [ContainerPaths] {
+        lock.withLock { inputs }.filter { $1.silence > time && $1.isStarved }
+            .map { ContainerPaths($0.key, configuration) }
     }
 
     private func isTerminal(_ id: ContainerID) -> Bool {
@@ -186,10 +193,10 @@ final class ExecSessions: @unchecked Sendable {
         for name in Files.names(in: directory) { Files.remove("\(directory)/\(name)") }
     }
 
-    /// Kills exec programs left by an earlier daemon, and reattaches a terminal's input.
+    /// Kills exec programs left by an earlier daemon, and reattaches the input that has lasted.
     func adopt(_ paths: ContainerPaths) {
         runtime.processes.end(of: paths, where: \.isOfExecSession)
-        // Reattach only terminals: piped input got EOF when the earlier daemon exited.
-        if Files.text(paths.inputMark) == AttachSession.Kind.terminal.rawValue { beginInput(paths) }
+        // The input of `--stdin` got EOF when the earlier daemon exited.
+        if Files.text(paths.inputMark) != AttachSession.Kind.stream.rawValue { beginInput(paths) }
     }
 }

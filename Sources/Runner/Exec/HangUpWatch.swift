@@ -2,7 +2,8 @@ import Dispatch
 import Glibc
 import Model
 
-/// Hangs up a terminal whose client is gone, unless its shell runs a command.
+/// Ends the programs that wait for input from a client that is gone: an idle shell on a terminal,
+/// and the reader of an offered pipe.
 ///
 /// Only its timer's queue uses the state.
 final class HangUpWatch: @unchecked Sendable {
@@ -12,6 +13,8 @@ final class HangUpWatch: @unchecked Sendable {
     ]
     /// How long the client must be gone, as a multiple of an exec session's timeout: a minute.
     private static let silenceFactor = 3
+    /// The same for a pipe: ten minutes.
+    private static let pipeSilenceFactor = 30
 
     private let sessions: ExecSessions
     private let runtime: ContainerRuntime
@@ -31,7 +34,19 @@ final class HangUpWatch: @unchecked Sendable {
     /// Starts watching, until the timer is canceled.
     func makeTimer() -> any DispatchSourceTimer {
         DispatchQueue(label: "magpie.hangup")
-            .timer(everySeconds: runtime.configuration.execSilenceMax.seconds / 4) { self.look() }
+            .timer(everySeconds: runtime.configuration.execSilenceMax.seconds / 4) {
+                self.look()
+                self.killStarved()
+            }
+    }
+
+    /// The end of the input would make the program take a part for the whole.
+    private func killStarved() {
+        let time = runtime.configuration.execSilenceMax * Self.pipeSilenceFactor
+        for paths in sessions.starved(for: time) where !Cgroups.isFrozen(paths.group) {
+            note(paths.id, "killed, since the client with its input had been gone for ten minutes")
+            runtime.processes.signal(paths, SIGKILL)
+        }
     }
 
     private func look() {

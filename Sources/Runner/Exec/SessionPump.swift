@@ -4,19 +4,6 @@ import Foundation
 import Glibc
 import Model
 
-/// The task's side of an exec or attach session.
-///
-/// Every method runs on the pump's thread.
-protocol SessionEndpoint: AnyObject {
-    /// Opens the descriptors that connect the session to its program; the pump will close them.
-    func open() throws(ContainerFailure) -> SessionPump.Ends
-    /// Called when the program has ended; returns how it ended.
-    func ended() -> ExecSessionEnd
-    /// Ends the session's own processes and removes its files.
-    func close()
-    func resize(_ size: TerminalSize)
-}
-
 /// Copies bytes between a session's client and its program, on a dedicated polling thread.
 ///
 /// Both directions have backpressure: output that the client has not fetched stays in the program's
@@ -66,7 +53,9 @@ final class SessionPump: @unchecked Sendable {
     private let over = DispatchSemaphore(value: 0)
 
     private var output = ExecOutputBuffer()
-    private var input = ExecInputBuffer()
+    private var input: ExecInputBuffer
+    private var progress: InputProgress?
+    private var lastProgress = ContinuousClock.now
     private var end: ExecSessionEnd?
     private var reader: Waiting?
     private var writer: Waiting?
@@ -84,6 +73,8 @@ final class SessionPump: @unchecked Sendable {
         self.endpoint = endpoint
         self.silenceMax = silenceMax
         self.endsWithSilence = endsWithSilence
+        progress = endpoint.progress
+        input = ExecInputBuffer(taken: progress?.written ?? 0)
     }
 
     /// Starts the pump's thread; calls `finished` after the session is cleaned up.
@@ -106,7 +97,7 @@ final class SessionPump: @unchecked Sendable {
             if let refusal { return [{ answer(refusal) }] }
             switch command {
             case .open:
-                let place = input.taken
+                let place = taken
                 return [{ answer(.opened(inputAt: place)) }]
             case .read(let place, let wait): return read(from: place, wait, answer)
             case .write(let bytes, let place, let isEnd):
@@ -124,8 +115,16 @@ final class SessionPump: @unchecked Sendable {
     var opened: ExecSessionReply {
         lock.withLock {
             lastHeard = .now
-            return refusal ?? .opened(inputAt: input.taken)
+            return refusal ?? .opened(inputAt: taken)
         }
+    }
+
+    /// The offset up to which the client may forget its input.
+    private var taken: UInt64 { progress?.read ?? input.taken }
+
+    /// Whether the program has read some offered input, and all that has come so far.
+    var isStarved: Bool {
+        lock.withLock { progress != nil && taken > 0 && taken == input.taken && !input.isEnded }
     }
 
     /// The reply to every command once the session is gone or its input abandoned.
@@ -194,7 +193,7 @@ final class SessionPump: @unchecked Sendable {
             return [{ answer(.refused(.invalid, reason)) }]
         }
         var steps: [() -> Void] = []
-        let taken = input.taken
+        let taken = taken
         if let earlier = writer { steps.append { earlier.answer(.taken(upTo: taken)) } }
         writer = nil
         guard taken == place, !bytes.isEmpty else {
@@ -206,9 +205,10 @@ final class SessionPump: @unchecked Sendable {
     }
 
     private func writerSteps() -> [() -> Void] {
-        guard let waiting = writer, input.hasRoom || waiting.until <= .now else { return [] }
+        let wantsMore = progress == nil ? input.hasRoom : taken == input.taken || end != nil
+        guard let waiting = writer, wantsMore || waiting.until <= .now else { return [] }
         writer = nil
-        let taken = input.taken
+        let taken = taken
         return [{ waiting.answer(.taken(upTo: taken)) }]
     }
 
@@ -235,13 +235,15 @@ final class SessionPump: @unchecked Sendable {
             }
             lastTurn = .now
         }
+        noteProgress()
         endpoint.close()
         ends = Ends()
         let left: [() -> Void] = lock.withLock {
             isGone = true
-            let waiting = [reader, writer].compactMap { $0 }
-            (reader, writer) = (nil, nil)
-            return waiting.map { entry in { entry.answer(SessionPump.gone) } }
+            let last = progress.map { ExecSessionReply.taken(upTo: $0.read) } ?? Self.gone
+            return [(reader.take(), Self.gone), (writer.take(), last)].map { entry, reply in
+                { entry?.answer(reply) }
+            }
         }
         for step in left { step() }
     }
@@ -263,7 +265,7 @@ final class SessionPump: @unchecked Sendable {
         let ready = Descriptor.ready(
             reading: [wake?.descriptor, ends.witness]
                 + ends.outputs.filter { hasRoom || $0.stream == nil }.map(\.descriptor),
-            writing: hasInput ? [ends.input] : [], until: .now + .milliseconds(sleepMilliseconds))
+            writing: hasInput ? [ends.input] : [], until: .now + sleepTime)
         wake?.clear(ifAmong: ready)
         if let witness = ends.witness, ready.contains(witness.number) { programEnded() }
         if hasInput { passInput() }
@@ -276,6 +278,7 @@ final class SessionPump: @unchecked Sendable {
             while !ends.outputs.isEmpty { dropOutput(0) }
         }
         resizeIfDue()
+        noteProgress()
         let steps = lock.withLock {
             if let pendingEnd, ends.outputs.isEmpty { end = pendingEnd }
             return readerSteps() + writerSteps()
@@ -284,8 +287,23 @@ final class SessionPump: @unchecked Sendable {
     }
 
     /// The longest that the pump's thread sleeps, which bounds how late a timeout can fire.
-    private var sleepMilliseconds: Int32 {
-        lock.withLock { reader != nil || writer != nil } || drainUntil != nil ? 100 : 1_000
+    private var sleepTime: Duration {
+        lock.withLock {
+            // No event tells that a program has read from its pipe.
+            if writer != nil, progress != nil {
+                return min((.now - lastProgress) / 4, .milliseconds(100))
+            }
+            let isAwaited = reader != nil || writer != nil || drainUntil != nil
+            return isAwaited ? .milliseconds(100) : .seconds(1)
+        }
+    }
+
+    private func noteProgress() {
+        guard let now = endpoint.progress else { return }
+        lock.withLock {
+            if progress != now { lastProgress = .now }
+            progress = now
+        }
     }
 
     private func programEnded() {
@@ -306,7 +324,7 @@ final class SessionPump: @unchecked Sendable {
         resizeIfDue()
         var count = part.count
         if let target = ends.input {
-            count = Glibc.write(target.number, part, part.count)
+            count = endpoint.write(part, to: target)
             if count < 0, errno == EAGAIN || errno == EINTR { return }
             // The program stopped reading: discard its input, as a shell would.
             if count < 0 { count = part.count }
@@ -322,6 +340,7 @@ final class SessionPump: @unchecked Sendable {
         case .packets: shutdown(target.number, Int32(SHUT_WR))
         case .terminal: _ = target.write([4])
         }
+        endpoint.inputEnded()
     }
 
     private func takeOutput(_ index: Int) {

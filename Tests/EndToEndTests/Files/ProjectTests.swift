@@ -270,10 +270,10 @@ struct ProjectTests {
             exits 127 env SEED='3 4' client run 'echo $SEED'; [ "$(pasted 'syntax use: ')" = '3 4' ]
             node=$(client run printenv MAGPIE_NODE_NAME)
             exits 125 client run --node $node printenv MAGPIE_NODE_NAME; [ "$(pasted)" = $node ]
-            seq 5 | exits 0 client run wc -l; said 'add -i'
+            [ "$(seq 5 | client run wc -l)" = 5 ]
             [ "$(seq 5 | client run -i wc -l)" = 5 ]
             seq 2 >rows; [ "$(client run wc -l <rows)" = 2 ]
-            [ "$(while read n; do client run wc -l; done <rows | xargs)" = '0 0' ]
+            [ "$(while read n; do client run wc -l; done <rows | xargs)" = 1 ]
             [ "$(seq 2 | while read n; do client run echo $n; done | xargs)" = '1 2' ]
             """#),
         FileScenario(

@@ -431,7 +431,7 @@ struct ResultTests {
                 "a file on standard input",
                 #"""
                 seq 3 >rows; : >empty
-                exits 0 client run wc -l <rows; said 'add -i'; lines 1
+                exits 0 client run -d wc -l <rows; said 'does not reach'; lines 1
                 silent client run -i wc -l <rows; silent client run true <empty
                 { read -r first; silent client run true; } <rows
                 silent client run --each-line - true <rows

@@ -9,11 +9,14 @@ import NIOHTTP1
 extension Connection {
     /// Submits a task; after a missed reply, retries for up to `absenceMax`.
     ///
-    /// With `isAttached`, the caller stays with the task, so its submitter gets no message.
+    /// With `isAttached`, the caller stays with the task, so its submitter gets no message. With
+    /// `offersInput`, it also makes an `InputOffer`.
     package func submit(
-        _ request: SubmitRequest, isAttached: Bool = false, absenceMax: Duration = Outage.lengthMax
+        _ request: SubmitRequest, isAttached: Bool = false, offersInput: Bool = false,
+        absenceMax: Duration = Outage.lengthMax
     ) async throws -> SubmitReply {
-        let path = APIPaths.tasks + (isAttached ? "?attached=true" : "")
+        let query = "?attached=true" + (offersInput ? "&offers_input=true" : "")
+        let path = APIPaths.tasks + (isAttached ? query : "")
         return try await submit(
             request, to: path, Self.subject(request.id), errorCode: 125, absenceMax)
     }

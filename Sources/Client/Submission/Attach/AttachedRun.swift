@@ -12,6 +12,7 @@ struct AttachedRun {
     let interrupts: SignalForwarder
     let terminal: Terminal?
     let typing: InputForwarder?
+    var offer: InputOffer?
     /// Whether each line begins with its rank.
     var isTagged = false
     /// Whether the checkpoint folder comes from `magpie.toml`.
@@ -60,6 +61,7 @@ struct AttachedRun {
         terminal?.restore()
         interrupts.stop()
         typing?.end(of: ending.task)
+        let offered = await offer?.end()
         var fileCode: Int32?
         if var ended = ending.task {
             ended.spec = ended.spec ?? submission.request.spec
@@ -67,7 +69,7 @@ struct AttachedRun {
             checkpoints.show(of: ended)
             fileCode = await returnFiles(of: ended, files, liveSync)
         }
-        if let loss = typing?.loss { throw ClientFailure(loss, code: 125) }
+        try checkInput(offered, of: ending.task)
         Output.notice(ending.gap)
         guard let ended = ending.task else { return }
         await Steps.showLostChanges(for: ended, sentAs: submission.request.spec, connection)
@@ -78,6 +80,15 @@ struct AttachedRun {
         await EndHints.show(for: ended, submission, lookups, connection)
         await waitForSecondCopy(of: ended)
         throw ClientExit(code == 0 ? fileCode ?? 0 : code)
+    }
+
+    /// Throws if the task has not got all of its input.
+    private func checkInput(_ offered: InputOffer.Outcome?, of ended: TaskView?) throws {
+        if let loss = typing?.loss { throw ClientFailure(loss, code: 125) }
+        if case .broken(let cause)? = offered, ended?.state != .complete {
+            throw ClientFailure("the task was canceled, since \(cause)", code: 125)
+        }
+        if offered == .refused { Output.notice(UnreadInput()?.line()) }
     }
 
     private static func end(_ following: Task<Void, Never>) async {

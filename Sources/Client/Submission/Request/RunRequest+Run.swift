@@ -30,7 +30,9 @@ extension RunRequest {
         // Prepare before catching signals, so that Ctrl-C aborts the pull or the upload.
         var (id, submission) = try await request.prepare(on: connection, linksFolder: true)
         submission.isAttached = !isDetached
-        let isToldOfInput = showUnreadInput()
+        let shared = mayOfferInput ? SharedInput() : nil
+        submission.offersInput = shared != nil
+        let isToldOfInput = shared != nil || showUnreadInput()
         // Check for unread input again at the end: the pipe's writer may be slow to start.
         defer { if !isToldOfInput { _ = showUnreadInput() } }
         let runsAgain = ![nil, "never", "on-node-loss"].contains(spec.restart)
@@ -57,9 +59,12 @@ extension RunRequest {
             terminal?.makeRaw(keepsInterrupt: true)
             typing?.begin(.task(id))
         }
+        let offer = shared.map { InputOffer($0, to: reply.task.id, connection) }
+        await offer?.begin()
         let run = AttachedRun(
             connection: connection, task: reply.task, submission: submission,
-            interrupts: interrupts, terminal: terminal, typing: typing, isTagged: isTagged,
+            interrupts: interrupts, terminal: terminal, typing: typing, offer: offer,
+            isTagged: isTagged,
             hasDefaultCheckpoint: defaults.options.contains { $0.key == "checkpoint" })
         guard let ports else { return try await run.run() }
         try await ports.forward(to: reply.task, during: run.run)
@@ -73,6 +78,9 @@ extension RunRequest {
 
     private var isArray: Bool { spec.array != nil }
     private var hasInput: Bool { spec.stdin == true }
+    private var mayOfferInput: Bool {
+        !hasInput && !isDetached && !isArray && spec.terminal == nil && spec.nodes == nil
+    }
 
     /// A copy of this request with `-i` added, for a run in a project whose standard input is a
     /// file that the task would otherwise not get.

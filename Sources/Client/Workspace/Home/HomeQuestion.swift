@@ -17,16 +17,10 @@ struct HomeQuestion {
     /// How often the question is put, if the answers are not understood.
     private static let tryCountMax = 3
     /// The most that was typed ahead and may be an answer; more is the shell's next command.
-    private static let typedSizeBytesMax: Int32 = 6
+    private static let typedSizeBytesMax = 6
 
     /// Whether a person can answer: the client is in the foreground of a terminal, and reads from it.
     static var isPossible: Bool { [0, 2].allSatisfy { tcgetpgrp($0) == getpgrp() } }
-
-    /// The size of the whole lines that wait on the terminal.
-    private static var typedSizeBytes: Int32 {
-        var count: Int32 = 0
-        return ioctl(0, UInt(FIONREAD), &count) == 0 ? count : 0
-    }
 
     /// The lines of the question.
     var lines: [String] {
@@ -52,10 +46,10 @@ struct HomeQuestion {
 
     /// Asks, and adds the answer to the project's settings; `nil` if none came.
     func ask(in project: inout Project) -> Outcome? {
-        guard Self.typedSizeBytes <= Self.typedSizeBytesMax else { return nil }
+        guard Descriptor.input.unreadCount <= Self.typedSizeBytesMax else { return nil }
         lines.dropLast().forEach(Output.error)
         for _ in 0..<Self.tryCountMax {
-            let isEarly = Self.typedSizeBytes > 0
+            let isEarly = Descriptor.input.unreadCount > 0
             Output.write(TerminalText.escaped(lines.last ?? "").utf8, to: 2)
             guard patience.map({ Descriptor.input.awaitInput(until: .now + $0) }) != false,
                 let answer = readLine()

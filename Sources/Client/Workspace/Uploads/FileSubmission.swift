@@ -13,6 +13,8 @@ import OperatingSystem
 package struct FileSubmission {
     /// Whether the client stays with the task until it ends.
     package var isAttached = false
+    /// Whether the caller offers its standard input to the task.
+    package var offersInput = false
     /// Whether only the files are used, for a retry that has options of its own.
     package var isRetry = false
     /// A Slurm job's script, which may name the programs that it runs.
@@ -178,7 +180,8 @@ package struct FileSubmission {
     /// Submits the task.
     package mutating func submit() async throws -> SubmitReply {
         do {
-            let reply = try await api.connection.submit(request, isAttached: isAttached)
+            let reply = try await api.connection.submit(
+                request, isAttached: isAttached, offersInput: offersInput)
             Output.notice(programs?.notice(about: reply.task, sentAs: request.spec))
             return reply
         } catch let failure as ClientFailure where failure.refusal != nil && hasLeftUploads {

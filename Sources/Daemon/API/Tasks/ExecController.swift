@@ -40,7 +40,8 @@ struct ExecController: Sendable {
             $0.state == .running || $0.state.isTerminal
         }
         guard let status else { throw Refusal(.notFound, "there is no task \(context.id)") }
-        guard status.spec.options.hasInput || status.spec.options.terminal != nil else {
+        let spec = status.spec
+        guard spec.options.hasInput || spec.options.terminal != nil || spec.isOfferedInput else {
             throw Refusal(
                 .invalid, "task \(id) does not accept input; run it with --stdin or --tty")
         }

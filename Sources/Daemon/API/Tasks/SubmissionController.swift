@@ -26,6 +26,10 @@ struct SubmissionController: Sendable {
         var (spec, notices) = try await rules.spec(of: view, id: body.id)
         let isAttached = try context.query.flag("attached")
         if isAttached { spec.notify = spec.notify ?? .attached }
+        spec.isOfferedInput = try context.query.flag("offers_input")
+        if spec.isOfferedInput, !spec.mayBeOfferedInput {
+            throw InvalidInput("offers_input: not for an array, ranks, stdin or a terminal")
+        }
         let id = try await rules.chosenID(body.id, by: context.caller)
         return try await store(
             spec, id: id, ack: body.ack, notices: notices, isAttached: isAttached, context)
@@ -171,5 +175,11 @@ struct SubmissionController: Sendable {
             }
         }
         return views
+    }
+}
+
+extension TaskSpec {
+    fileprivate var mayBeOfferedInput: Bool {
+        array == nil && ranks == nil && !options.hasInput && options.terminal == nil
     }
 }

@@ -23,6 +23,7 @@ struct TaskRetry: Sendable {
         // The retry of a schedule's run is an ordinary task.
         spec.scheduleRole = nil
         (spec.isHeld, spec.parallelCeiling) = (false, nil)
+        spec.isOfferedInput = false
         if spec.notify == .attached { spec.notify = nil }
         if let schedule = task.spec.owningSchedule {
             notices.append(
