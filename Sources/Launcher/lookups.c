@@ -3,6 +3,7 @@
 //     folders   the file system's folders, parents first, each with a leading slash; then the home
 //     names     what was asked for and is absent, relative to the home; FOLDER/* for a listing
 //     failure   why the task runs unobserved
+//     serving   is not empty until the server has seen the last mount go
 //
 // The server holds a lock on `names`, by which the daemon finds it.
 #define _GNU_SOURCE
@@ -10,9 +11,11 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <grp.h>
 #include <limits.h>
 #include <linux/fuse.h>
 #include <linux/mount.h>
+#include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -27,9 +30,11 @@
 enum { names_max = 1000 };
 // How long the kernel may keep an answer, in seconds: none ever changes.
 enum { valid_seconds = 1 << 30 };
+// The user and group of the server.
+enum { nobody = 65534 };
 
 static struct {
-    int device, names;
+    int device, names, serving;
     // The path of each folder, by its node ID less one; the root's is empty.
     char **folders;
     size_t folder_count;
@@ -68,13 +73,20 @@ static bool read_folders(const char *directory) {
     return server.folder_count > 0;
 }
 
-// Whether a process is outside the container, as the daemon is when it reads the task's files.
-static bool is_outside(uint32_t process) {
-    char path[64];
-    struct stat own, other;
-    snprintf(path, sizeof path, "/proc/%u/ns/pid", process);
-    return stat("/proc/self/ns/pid", &own) == 0 && stat(path, &other) == 0 && own.st_ino == other.st_ino;
+// In how many PID namespaces a process is, as far as /proc shows them; 0 if it shows none.
+static size_t namespace_depth(uint32_t process) {
+    char text[4096];
+    snprintf(text, sizeof text, "/proc/%u/status", process);
+    FILE *status = fopen(text, "re");
+    size_t depth = 0;
+    while (status != NULL && depth == 0 && fgets(text, sizeof text, status) != NULL)
+        for (const char *at = text; *at != 0 && strncmp(text, "NSpid:", 6) == 0; at++) depth += *at == '\t';
+    if (status != NULL) fclose(status);
+    return depth;
 }
+
+// Whether a process is outside the container, as the daemon is when it reads the task's files.
+static bool is_outside(uint32_t process) { return namespace_depth(process) == namespace_depth((uint32_t)getpid()); }
 
 static void note(const char *path, uint32_t process) {
     size_t length = strlen(server.home);
@@ -155,8 +167,20 @@ static void detach(char **arguments) {
     (void)!chdir("/");
     server.device = dup2(server.device, 0);
     server.names = dup2(server.names, 1);
-    if (syscall(SYS_close_range, 2, ~0U, 0) != 0)
-        for (int file = 2; file < 1024; file++) close(file);
+    server.serving = dup2(server.serving, 2);
+    if (syscall(SYS_close_range, 3, ~0U, 0) != 0)
+        for (int file = 3; file < 1024; file++) close(file);
+}
+
+// Gives up root, and the signals that every process of an allocation or a login gets.
+static void confine(void) {
+    sigset_t all;
+    sigfillset(&all);
+    sigprocmask(SIG_BLOCK, &all, NULL);
+    // A rootless node may have no second user.
+    (void)!setgroups(0, NULL);
+    (void)!setresgid(nobody, nobody, nobody);
+    (void)!setresuid(nobody, nobody, nobody);
 }
 
 // Answers until the last mount is gone, which gives ENODEV.
@@ -165,7 +189,8 @@ static _Noreturn void serve(void) {
     fcntl(server.names, F_SETLK, &(struct flock){.l_type = F_WRLCK});
     while (true) {
         ssize_t size = read(server.device, buffer, sizeof buffer);
-        if (size < 0 && errno != EINTR && errno != ENOENT) _exit(0);
+        if (size < 0 && errno == ENODEV) _exit(ftruncate(server.serving, 0) != 0);
+        if (size < 0 && errno != EINTR && errno != ENOENT) _exit(1);
         if (size >= (ssize_t)sizeof(struct fuse_in_header))
             answer((struct fuse_in_header *)buffer, buffer + sizeof(struct fuse_in_header));
     }
@@ -197,20 +222,23 @@ int start_lookups(const char *directory, char **arguments) {
     const char *failed = NULL;
     int tree = -1;
     pid_t child;
-    server.device = server.names = -1;
-    if (!read_folders(directory) || (server.names = open_in(directory, "names", O_WRONLY | O_CREAT | O_APPEND)) < 0)
+    server.device = server.names = server.serving = -1;
+    if (!read_folders(directory) || (server.names = open_in(directory, "names", O_WRONLY | O_CREAT | O_APPEND)) < 0 ||
+        (server.serving = open_in(directory, "serving", O_WRONLY | O_CREAT)) < 0 || ftruncate(server.serving, 1) != 0)
         failed = "keep notes";
     else if ((server.device = open("/dev/fuse", O_RDWR | O_CLOEXEC)) < 0) failed = "open /dev/fuse";
     else if ((tree = mount_device()) < 0) failed = "mount a FUSE file system";
     else if ((child = fork()) < 0) failed = "create a process";
     else if (child == 0) {
         detach(arguments);
+        confine();
         serve();
     }
     if (failed != NULL) note_unobserved(directory, failed);
     // With the server as the device's only holder, its death fails the task's requests, and hangs none.
     if (server.device >= 0) close(server.device);
     if (server.names >= 0) close(server.names);
+    if (server.serving >= 0) close(server.serving);
     if (failed != NULL && tree >= 0) close(tree);
     return failed == NULL ? tree : -1;
 }

@@ -34,12 +34,14 @@ package struct OutputRemark: Hashable, Sendable {
         case installs
         /// The node could not note what the task looked for in its home.
         case unobserved
+        /// The process that serves the lowest layer of the task's home was killed.
+        case serverKilled = "server_killed"
 
         /// Whether a task that has exited with 0 fails for this.
         package var failsTask: Bool {
             [
                 .memoryKill, .killedWriter, .outsideFiles, .unmatched, .commit, .strayFiles,
-                .processLimit,
+                .processLimit, .serverKilled,
             ].contains(self)
         }
 
@@ -65,6 +67,7 @@ package struct OutputRemark: Hashable, Sendable {
             case .dataCopies: "o"
             case .installs: "i"
             case .unobserved: "u"
+            case .serverKilled: "f"
             }
         }
     }
@@ -119,6 +122,8 @@ package struct OutputRemark: Hashable, Sendable {
         case .unobserved:
             "the node could not see what the task looked for in your home\(paths); a file that "
                 + "stayed there is not named; send what the task needs with --home-path"
+        case .serverKilled:
+            "its helper magpie-lookups was killed on the node, so it may have missed files; run it again"
         case .noResult: "no new or changed file matches --download\(paths)"
         case .deletedInputs:
             "files that were sent were deleted\(paths); copying the results home removes them "

@@ -12,6 +12,7 @@ struct HomeLookups {
     private var foldersFile: String { "\(directory)/folders" }
     private var namesFile: String { "\(directory)/names" }
     private var failureFile: String { "\(directory)/failure" }
+    private var servingFile: String { "\(directory)/serving" }
     private var providedFile: String { "\(directory)/provided" }
 
     /// What shells, Git and Python ask for in nearly every run, in any folder.
@@ -96,9 +97,11 @@ struct HomeLookups {
                 .filter { !Self.isQuiet($0) })
     }
 
-    /// The remark on a task that ran unobserved.
+    /// The remark on a task that ran unobserved, or whose server was killed.
     var remark: OutputRemark? {
-        Files.text(failureFile).map { OutputRemark(.unobserved, detail: $0) }
+        if let cause = Files.text(failureFile) { return OutputRemark(.unobserved, detail: cause) }
+        let wasKilled = !wake() && Files.status(servingFile)?.st_size == 1
+        return wasKilled ? OutputRemark(.serverKilled) : nil
     }
 
     /// Continues a stopped server, for which a kill or a reader would wait; false if it has exited.

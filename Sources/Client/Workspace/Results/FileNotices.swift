@@ -105,7 +105,8 @@ extension RemarkView {
         // The run may well have lacked nothing, so only a person hears of this.
         case .unobserved: isatty(2) != 0 && isFirstInProject
         case .memoryKill, .killedWriter, .strayFiles, .homeFiles, .missingLocale, .processLimit,
-            .dataChanges, .dataCopies, .installs, .outsideFiles, .unmatched, .commit:
+            .dataChanges, .dataCopies, .installs, .outsideFiles, .unmatched, .commit,
+            .serverKilled:
             true
         case nil: cause != OutputMarks.unnamedCause
         }
