@@ -136,7 +136,9 @@ final class WorkOutputs: Sendable {
         var hasResult = false
         let reader = try blobs.reader(of: found.tree.digest)
         try TreeManifest(root: found.tree.digest, from: reader).forEachEntry(from: reader) {
-            if $0.kind == .file, !$0.path.isToolRecord, found.marks.isMade($0.path) { hasResult = true }
+            if $0.kind == .file, !$0.path.isToolRecord, found.marks.isMade($0.path) {
+                hasResult = true
+            }
         }
         return hasResult
     }
