@@ -8,7 +8,7 @@ package struct OutputRemark: Hashable, Sendable {
         case killedWriter = "killed_writer"
         /// There are new files outside `/work`, the home and the named paths; they are among the outputs.
         case outsideFiles = "outside_files"
-        /// A pattern of `--download` matches no result, so all changed files are among the outputs.
+        /// A pattern of `--download` matches nothing, so all changed files are among the outputs.
         case unmatched
         /// The task made a Git commit, tag or stash, or changed its branch, and its `.git` does not come back.
         case commit
@@ -16,6 +16,8 @@ package struct OutputRemark: Hashable, Sendable {
         case strayFiles = "stray_files"
         /// No new or changed file matches `--download`.
         case noResult = "no_result"
+        /// The same, but the task wrote other files; they are among the held files.
+        case otherFiles = "other_files"
         /// The task deleted some of its input files.
         case deletedInputs = "deleted_inputs"
         /// The node lacks the locale of the submitter's shell.
@@ -46,7 +48,7 @@ package struct OutputRemark: Hashable, Sendable {
         }
 
         /// Whether the remark is about files that are stored in `TaskFiles.heldFolder`.
-        package var holdsFiles: Bool { [.strayFiles, .installs, .dataChanges].contains(self) }
+        package var holdsFiles: Bool { [.strayFiles, .installs, .dataChanges, .otherFiles].contains(self) }
 
         /// The cause's stored one-letter code.
         var letter: Character {
@@ -58,6 +60,7 @@ package struct OutputRemark: Hashable, Sendable {
             case .commit: "g"
             case .strayFiles: "s"
             case .noResult: "n"
+            case .otherFiles: "e"
             case .deletedInputs: "d"
             case .missingLocale: "l"
             case .processLimit: "p"
@@ -104,7 +107,9 @@ package struct OutputRemark: Hashable, Sendable {
             "it wrote files where nothing comes back\(paths); in a project, name their folder in "
                 + "the command; elsewhere, write them below the working folder"
         case .unmatched:
-            "--download matches no file that it wrote\(paths); all new and changed files are kept for 'client cp'"
+            "--download matches no file\(paths); all new and changed files are kept"
+        case .otherFiles:
+            "no new or changed file matches --download, and it wrote others\(paths)"
         case .commit:
             "it made a Git commit, tag, stash or checkout, and only its files come back; do that on your machine"
         case .strayFiles:

@@ -86,15 +86,13 @@ final class WorkOutputs: Sendable {
         try checkpoint?.rollBack(from: blobs)
         let hidden = checkpoint?.rolledBackPaths ?? []
         var found = try select(files, of: folder, hidden: hidden)
-        var unmatched = try unmatchedPatterns(of: files, in: found.tree, paths)
-        let isStale = paths.needsMatches && found.remarks == [OutputRemark(.noResult)]
-        if unmatched != nil || isStale {
-            var unfiltered = files
-            unfiltered.downloads = []
-            let all = try select(unfiltered, of: folder, hidden: hidden)
-            // A build that is up to date writes no other file either.
-            if unmatched == nil, try hasResult(all) { unmatched = remark(on: files.downloads) }
-            if unmatched != nil { found = all }
+        var unfiltered = files
+        unfiltered.downloads = []
+        let unmatched = try unmatchedPatterns(of: files, in: found.tree, paths)
+        if unmatched != nil {
+            found = try select(unfiltered, of: folder, hidden: hidden)
+        } else if paths.needsMatches, found.remarks == [OutputRemark(.noResult)] {
+            try hold(select(unfiltered, of: folder, hidden: hidden), beside: &found)
         }
         var marks = found.marks
         try CarriedWork(folder: folder, blobs: blobs).mark(&marks)
@@ -130,17 +128,27 @@ final class WorkOutputs: Sendable {
         return (tree, found?.0 ?? OutputMarks(), found?.1 ?? [])
     }
 
-    /// Whether the task has made a file that is no tool's own record.
-    private func hasResult(_ found: Selection) throws -> Bool {
-        guard found.tree.entryCount > 0 else { return false }
-        var hasResult = false
-        let reader = try blobs.reader(of: found.tree.digest)
-        try TreeManifest(root: found.tree.digest, from: reader).forEachEntry(from: reader) {
-            if $0.kind == .file, !$0.path.isToolRecord, found.marks.isMade($0.path) {
-                hasResult = true
-            }
+    /// Keeps what a task has made among the held files, since `--download` matches only old ones.
+    ///
+    /// That fails nothing: the pattern may be outdated, but a build may also be up to date.
+    private func hold(_ all: Selection, beside matches: inout Selection) throws {
+        guard all.tree.entryCount > 0 else { return }
+        let made = try FileListing(all.tree.digest, from: blobs.treeSource).items.filter {
+            $0.value.entry.kind == .file && !$0.key.isToolRecord && all.marks.isMade($0.key)
         }
-        return hasResult
+        guard let names = made.keys.sorted().reduce(into: PathTally(), { $0.add($1) }).text else {
+            return
+        }
+        let tree = try adding(to: matches.tree) { _, _ in
+            var listing = FileListing()
+            for (path, item) in made {
+                let place = TreePath(valid: TreePath.held.bytes + [0x2F] + path.bytes)
+                if let place { listing.items[place] = item }
+            }
+            return listing
+        }
+        matches.tree = tree ?? matches.tree
+        matches.remarks = [OutputRemark(.otherFiles, detail: names)]
     }
 
     /// Stores the new files of a container that ran without `/work`; blocks the thread.
@@ -218,11 +226,7 @@ final class WorkOutputs: Sendable {
             let deleted = try paths.work.view { try DeletedInputs(in: $0, changes: $1).paths }
             patterns = try DownloadGlobs.unmatched(patterns, among: deleted)
         }
-        return remark(on: patterns)
-    }
-
-    private func remark(on unmatched: [String]) -> OutputRemark? {
-        unmatched.reduce(into: PathTally()) { $0.add(Array($1.utf8)) }.wholeText.map {
+        return patterns.reduce(into: PathTally()) { $0.add(Array($1.utf8)) }.wholeText.map {
             OutputRemark(.unmatched, detail: $0)
         }
     }

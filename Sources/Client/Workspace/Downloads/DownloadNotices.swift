@@ -154,7 +154,8 @@ struct DownloadNotices {
                     + "with 'client init'; to take the task's, run: client cp \(task): ."
             },
             databases.text.map {
-                "did not replace \($0), which the task was not sent; to send it, add --home-path \(databases.first[0]); to get "
+                "did not replace \($0), which the task was not sent; to send it, add --home-path "
+                    + "\(databases.first[0]); members that share it need --chunk; to get "
                     + "the task's, run: \(HomeNotices.command(for: task)) FOLDER"
             },
             untoldSeparated.text.map {
@@ -186,7 +187,7 @@ struct DownloadNotices {
             // A clash below a dot name is mostly that of a tool's default settings.
             guard path.isLastingDatabase else { return }
             withheldCount += 1
-            databases.add(path.shownFromHome)
+            if !databases.first.contains(path.shownFromHome) { databases.add(path.shownFromHome) }
         case .withheld(let path, _, let sparing):
             withheldCount += 1
             sparing == .all ? existing.add(Self.shown(path)) : unsent.add(Self.shown(path))

@@ -54,8 +54,10 @@ extension TaskView {
                 let cure = "for what it wrote, run: client cp \(id):\(TaskFiles.heldFolder) FOLDER"
                 return RemarkView(cause: $0.cause, message: "\($0.message); \(cure)")
             }
-            guard $0.cause == OutputMarks.unnamedCause else { return $0 }
-            let cure = "to get them, run: \(HomeNotices.command(for: id))"
+            let isUnmatched = $0.cause == OutputRemark.Cause.unmatched.rawValue
+            guard isUnmatched || $0.cause == OutputMarks.unnamedCause else { return $0 }
+            let command = isUnmatched ? "client cp \(id):" : HomeNotices.command(for: id)
+            let cure = "to get them, run: \(command)"
             return RemarkView(cause: $0.cause, message: "\($0.message); \(cure)")
         }
     }
@@ -106,7 +108,7 @@ extension RemarkView {
         case .unobserved: isatty(2) != 0 && isFirstInProject
         case .memoryKill, .killedWriter, .strayFiles, .homeFiles, .missingLocale, .processLimit,
             .dataChanges, .dataCopies, .installs, .outsideFiles, .unmatched, .commit,
-            .serverKilled:
+            .serverKilled, .otherFiles:
             true
         case nil: cause != OutputMarks.unnamedCause
         }

@@ -157,7 +157,8 @@ package struct LeftBehind: Sendable {
         {
             let option = "--home-path \(Shell.quoted("\(home)/.gitconfig"))"
             return (
-                "a task's commits do not come back, and ~/.gitconfig was not sent; to send it, add: \(option)",
+                "~/.gitconfig was not sent; a commit in a task fails the run, so make it on your machine; "
+                    + "for another use of your name, add: \(option)",
                 option
             )
         }
