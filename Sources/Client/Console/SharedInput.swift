@@ -6,6 +6,7 @@ package struct SharedInput: Sendable {
     /// How many bytes this process has consumed.
     package private(set) var place: UInt64 = 0
     private let descriptor = Descriptor.input
+    private let end = InputEnd()
 
     /// The longest pause between two looks at an empty pipe.
     private static let pauseMax: Duration = .milliseconds(50)
@@ -22,7 +23,10 @@ package struct SharedInput: Sendable {
     package func next() async throws -> [UInt8] {
         var pause = Duration.microseconds(200)
         while true {
-            if let bytes = descriptor.peek() { return bytes }
+            if let bytes = descriptor.peek() {
+                if bytes.isEmpty { try await end.settle() }
+                return bytes
+            }
             guard errno == EAGAIN else { throw Files.failure("read", "standard input") }
             try await Task.sleep(for: pause)
             pause = min(pause * 2, Self.pauseMax)

@@ -26,6 +26,7 @@ package final class InputForwarder: @unchecked Sendable {
     private let terminal: Terminal?
     /// Returns the next bytes, or none at the end; it may block.
     private let nextChunk: @Sendable () -> [UInt8]
+    private let inputEnd: InputEnd?
     private let lock = NSLock()
     private let source = DispatchQueue(label: "magpie.input")
     /// The ID of the open exec session, and the connection to the only node that knows that ID.
@@ -42,6 +43,7 @@ package final class InputForwarder: @unchecked Sendable {
         connection: Connection, sendsInput: Bool, terminal: Terminal?,
         from nextChunk: (@Sendable () -> [UInt8])? = nil
     ) {
+        inputEnd = nextChunk == nil && terminal == nil ? InputEnd() : nil
         self.nextChunk = nextChunk ?? { InputForwarder.chunk(of: 0) }
         self.connection = connection
         self.sendsInput = sendsInput
@@ -181,6 +183,7 @@ package final class InputForwarder: @unchecked Sendable {
         let bytes = await withCheckedContinuation { continuation in
             source.async { [nextChunk] in continuation.resume(returning: nextChunk()) }
         }
+        if bytes.isEmpty { try? await inputEnd?.settle() }
         lock.withLock { pending.read(bytes) }
     }
 

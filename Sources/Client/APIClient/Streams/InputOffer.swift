@@ -72,8 +72,8 @@ package actor InputOffer {
         let place = frame.inputAt ?? 0
         guard input.move(to: place) else {
             return await giveUp(
-                "it had read from the pipe, which its next attempt cannot get again; to let it "
-                    + "restart, give it a file with <FILE")
+                "it had read from the pipe, which its next attempt cannot get again; with -i, a "
+                    + "task is not moved or restarted")
         }
         sending = Task { await send(to: session, on: node) }
     }
