@@ -176,11 +176,11 @@ struct ExecSessionTests {
                         seq 100000 | sha1sum; seq 100000 | $client run -i sha1sum
                         (echo one; sleep 0.3; echo two) | $client run -i cat
                         $client run -i cat < /dev/null; echo $?
-                        echo lost | $client run cat
+                        echo offered | $client run cat
                         """)
                     let lines = result.output.split(separator: "\n")
-                    #expect(lines.count == 5 && lines.first == lines.dropFirst().first)
-                    #expect(lines.suffix(3) == ["one", "two", "0"], "\(result.errors)")
+                    #expect(lines.count == 6 && lines.first == lines.dropFirst().first)
+                    #expect(lines.suffix(4) == ["one", "two", "0", "offered"], "\(result.errors)")
                 }
             }
             let node = cluster.nodes[0]

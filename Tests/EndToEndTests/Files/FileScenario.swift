@@ -151,10 +151,10 @@ struct FileScenario: Sendable {
             exits 125 client run --download '*.csv' --download made touch made
             said 'matches no file.*\*\.csv'
             [ -e made ]
-            said 'to get them, run: client cp [0-9a-f]+:$'
+            said 'to get them, run: client cp [0-9a-f-]+:$'
             # If it matches only what was sent, the task's other files are not lost.
             exits 0 client run --here --name stale --download made sh -c 'echo 2 >made-2'
-            said 'wrote others.*made-2.*client cp [0-9a-f]+:/.held'; [ ! -e made-2 ]
+            said 'wrote others.*made-2.*client cp [0-9a-f-]+:/.held'; [ ! -e made-2 ]
             client cp stale:/.held held; holds held/made-2 2
             exits 0 client run --here --download made sh -c 'mkdir .tool; echo 1 >.tool/log'
             if said others; then false; fi
