@@ -23,10 +23,12 @@ import Testing
         var outputs = AttemptOutputs(files: try Self.tree(1), log: try Self.tree(2))
         outputs.marks = try Self.tree(3)
         outputs.inputNotice = String(repeating: "n", count: textSize)
-        outputs.remarks = OutputRemark.Cause.allCases.map { OutputRemark($0, detail: "'a/b'") }
+        // Only nodes of earlier releases make these two.
+        let causes = OutputRemark.Cause.allCases.filter { $0 != .homeFiles && $0 != .homeSettings }
+        outputs.remarks = causes.map { OutputRemark($0, detail: "'a/b'") }
         let reason = try OutcomeReason(decoding: OutcomeReason("", outputs: outputs).encoded)
         #expect(reason.outputs.marks == outputs.marks)
-        #expect(reason.outputs.remarks.map(\.cause) == OutputRemark.Cause.allCases)
+        #expect(reason.outputs.remarks.map(\.cause) == causes)
         #expect((reason.outputs.remarks == outputs.remarks) == (textSize < 600))
     }
 
