@@ -12,7 +12,10 @@ struct OfferedInputTests {
     @Test func `a task reads its input as in the shell`() async throws {
         try await TestCluster.run(of: 2) {
             try await $0.play(
-                ["reaches_a_reader", "consumes_only_what_was_read", "restarts_unless_it_has_read", "hears_the_signal_first"],
+                [
+                    "reaches_a_reader", "consumes_only_what_was_read",
+                    "restarts_unless_it_has_read", "hears_the_signal_first",
+                ],
                 of: Self.scenarios)
         }
     }

@@ -48,7 +48,9 @@ package struct OutputRemark: Hashable, Sendable {
         }
 
         /// Whether the remark is about files that are stored in `TaskFiles.heldFolder`.
-        package var holdsFiles: Bool { [.strayFiles, .installs, .dataChanges, .otherFiles].contains(self) }
+        package var holdsFiles: Bool {
+            [.strayFiles, .installs, .dataChanges, .otherFiles].contains(self)
+        }
 
         /// The cause's stored one-letter code.
         var letter: Character {
