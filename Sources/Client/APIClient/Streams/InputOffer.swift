@@ -12,7 +12,7 @@ package actor InputOffer {
     package enum Outcome: Equatable, Sendable {
         /// The program has got all that it asked for.
         case served
-        /// A node of the last release has run the task without input.
+        /// A node of the last release may have run the task without input.
         case refused
         /// The task was canceled for this cause.
         case broken(String)
@@ -41,7 +41,12 @@ package actor InputOffer {
     package func end() async -> Outcome {
         attaching?.cancel()
         await stopSending()
-        return outcome
+        // A short task has ended before its node could refuse.
+        guard sending == nil, UnreadInput() != nil else { return outcome }
+        let versions = ((try? await connection.nodes()) ?? []).compactMap {
+            BuildStamp(line: $0.version)
+        }
+        return versions.contains { $0.isOlder(than: .ownVersion) } ? .refused : outcome
     }
 
     /// Stays attached to the task's input, through outages and attempts.
