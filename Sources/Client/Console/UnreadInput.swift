@@ -1,7 +1,7 @@
 package import Glibc
 import OperatingSystem
 
-/// Data on standard input that a task would not get without `-i`.
+/// Data on standard input that nobody has read, and that may not reach a task.
 package struct UnreadInput {
     /// The status of the file or pipe.
     package let status: stat

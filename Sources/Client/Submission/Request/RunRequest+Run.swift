@@ -83,7 +83,7 @@ extension RunRequest {
     }
 
     /// A copy of this request with `-i` added, for a run in a project whose standard input is a
-    /// file that the task would otherwise not get.
+    /// file of which nothing has been read (decision 148).
     private var readingInputFile: RunRequest? {
         guard files.project != nil, !hasInput, !isDetached, !isArray, spec.terminal == nil,
             spec.restart == nil,
